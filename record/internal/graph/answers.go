@@ -6,17 +6,19 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// continued finds the call whose conversation a request continues. Sliding windows, edits and compaction change the
-// start of a conversation, but the model's responses are repeated verbatim. So the author of the last assistant message
-// wins over the longest known prefix. It returns nil if there is no such call, and considers only those that fit.
+// continued finds the call whose conversation a request continues, among the calls that fits accepts, or returns nil.
+// Sliding windows, edits and compaction change the start of a conversation, but the model's responses are repeated
+// verbatim. So the call that wrote the last assistant message wins over the call with the longest prefix of messages.
 func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 	t := it.call.Talk
 	known, evidence := x.byMessages(t.Chain, t.Roles, fits)
 	last := strings.LastIndexByte(t.Roles, 'a')
+	// The prefix match is certain if it reaches up to and including the request's last assistant message.
 	if known != nil && last >= 0 && last < len(t.Chain) && known.call.Talk.Next == t.Chain[last] {
 		return known, evidence
 	}
-	// The client may have written the last assistant messages itself.
+	// Said has the digests of the last assistant messages. The client may have written the newest ones itself, so go
+	// back until some call has produced one.
 	for said := t.Said; len(said) > 0; said = said[:len(said)-1] {
 		var author *item
 		author, it.ambiguous = x.author(said, fits)
@@ -33,8 +35,8 @@ func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 	return known, evidence
 }
 
-// author returns the call that produced the last of the given responses. Among several, it picks
-// the one whose request shares most of the earlier responses, and reports any tie.
+// author returns the call that produced the last of the given responses. Among several such calls, it picks the one
+// whose request has most of the earlier responses, and reports any tie.
 func (x *index) author(said []uint64, fits func(*item) bool) (best *item, tied bool) {
 	earlier, most := said[:len(said)-1], -1
 	for _, o := range x.byAnswer[said[len(said)-1]] {
@@ -52,7 +54,7 @@ func (x *index) author(said []uint64, fits func(*item) bool) (best *item, tied b
 	return best, tied
 }
 
-// sharedHistory returns the length of the common suffix, plus one if the lists are equal.
+// sharedHistory returns the length of the common suffix. Equal lists get one more, so that they win over a mere suffix.
 func sharedHistory(a, b []uint64) (n int) {
 	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
 		n++
@@ -69,7 +71,7 @@ func (b *builder) noteUncertain() {
 	for _, it := range b.calls {
 		t, who := it.call.Talk, b.who(it)
 		switch {
-		case t == nil || who.Session != "" || who.Task != "":
+		case t == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
 		case it.evidence == First && (strings.Contains(t.Joined().Roles, "a") || who.Previous != ""):
 			orphans = append(orphans, it.id)
 		case it.ambiguous:

@@ -8,12 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// backoffMs is the longest pause after which an equal prompt is taken for another attempt, unless the client
-// numbers it. It is twice the window of a rate limit by the minute.
+// backoffMs is the longest pause after which an equal prompt counts as another attempt of an unanswered call, unless
+// the client numbers its retries. It is twice the window of a per-minute rate limit.
 const backoffMs = 120_000
 
-// spanAttempts makes each task last from its first attempt to its last, although the trace leaves some out.
-// The time of those in its middle is already part of a gap.
+// spanAttempts keeps the time of the calls that the trace leaves out (b.out), such as failed attempts. A task whose
+// first or last call is left out would otherwise be shorter than the job was, so it gets a wait there. A left-out call
+// in the middle of a task needs nothing, because its time is part of the gap between two other calls.
 func (b *builder) spanAttempts() {
 	next := map[*item]*item{} // maps an unanswered call to its next attempt
 	b.linkAttempts(next, true)
@@ -47,15 +48,15 @@ func (b *builder) spanAttempts() {
 	}
 }
 
-// linkAttempts sets next[c] for each unanswered call c that no header names: it is the later call that repeats c's
-// messages, to any model. If numbered is set, it links the retries that the client has numbered, each to the oldest
-// attempt with the preceding number. Otherwise it links the other calls, each to the latest attempt.
+// linkAttempts finds the next attempt of each unanswered call that has no session or task name: a later call with the
+// same messages, to any model. If numbered is set, it links the retries that the client has numbered, each to the
+// oldest attempt with the preceding number. Otherwise it links the other calls, each to the latest attempt.
 func (b *builder) linkAttempts(next map[*item]*item, numbered bool) {
 	unanswered := map[uint64][]*item{}
 	for _, it := range b.all {
 		key := it.call.Body
 		if t := it.call.Talk; t != nil {
-			key = cmp.Or(t.Asked, key)
+			key = cmp.Or(t.Asked, key) // Asked is a digest of the messages alone, and Body one of the whole request
 		}
 		if who := b.who(it); key == 0 || cmp.Or(who.Session, who.Task) != "" {
 			continue
@@ -79,10 +80,10 @@ func (b *builder) linkAttempts(next map[*item]*item, numbered bool) {
 	}
 }
 
-// owner returns the family that a left-out call names or continues, or else one without calls.
+// owner returns the family that a left-out call names, continues or quotes, or else a new family without calls.
 func (b *builder) owner(it *item) *family {
 	stored := it.call.Talk
-	it.call.Talk = stored.Joined()
+	it.call.Talk = stored.Joined() // the journal stores only the new messages, and the search needs all
 	defer func() { it.call.Talk = stored }()
 	who := b.who(it)
 	if session := cmp.Or(who.Session, who.Task); session != "" {
@@ -100,7 +101,7 @@ func (b *builder) owner(it *item) *family {
 	return &family{}
 }
 
-// stretch adds a wait before and after a family's nodes, where they do not reach from startMs to endMs.
+// stretch adds think time before and after a family's nodes, so that the family lasts from startMs to endMs at least.
 func (b *builder) stretch(f *family, startMs, endMs float64) {
 	nodes := slices.DeleteFunc(slices.Clone(f.nodes), func(o *item) bool { return o.replaced })
 	if first := slices.MinFunc(nodes, byStart); startMs < first.start {

@@ -16,7 +16,7 @@ type Recording struct {
 	Size  Size
 	// Model is the model of all calls, "" if there are several.
 	Model string
-	// BlockSize is set if prompts have block ids, which stand for what they share.
+	// BlockSize is set if prompts without token ids have block ids, whose equal values stand for shared prefixes.
 	BlockSize int
 	// InFlight counts unfinished calls. Lost counts entries that could not be written, LostCalls
 	// the calls among them, and Why gives the reason. Ended is set after a clean shutdown.
@@ -35,8 +35,8 @@ type Recording struct {
 	PlayOnly int
 	// TasksLeftOut counts the tasks of which every call is left out.
 	TasksLeftOut int
-	// Unsettled counts the calls in the trace whose ids were never looked up. Waiting lists the calls
-	// for which a lookup can still be made.
+	// Unsettled counts the calls in the trace whose token ids were never looked up with a tokenizer. Waiting lists the
+	// calls for which such a lookup can still be made.
 	Unsettled int
 	Waiting   []*journal.Waiting
 
@@ -104,8 +104,8 @@ func Build(j *journal.Journal) *Recording {
 	return r
 }
 
-// builder holds the state of Build. It owns the items and the indexes with which a call finds its dependencies. Calls
-// are placed in the order of their starts: index knows only the calls placed so far, whereas future knows all.
+// builder holds the state of Build: the items, and the indexes with which a call finds its dependencies. Calls are
+// placed in the order of their starts. The field index knows only the calls placed so far, whereas future knows all.
 type builder struct {
 	journal   *journal.Journal
 	recording *Recording
@@ -113,12 +113,12 @@ type builder struct {
 	all       []*item                    // all calls, including those left out, by start time
 	calls     []*item                    // calls that become nodes, by start time
 	tools     []*item                    // marked tool runs, in the order of their marks
-	items     []*item                    // all that become nodes
+	items     []*item                    // all items that become nodes, in the order of placement
 	waiting   []*item                    // tool runs not yet placed, by start time
-	gaps      []*gap                     // those with inferred waits
+	gaps      []*gap                     // the gaps for which tool runs or think time were inferred
 	out       map[*item]string           // why calls are left out
 	parked    map[int64]*journal.Waiting // lookups of token ids that were put off, by seq
-	unsettled map[int64]bool             // parked calls without a later line of ids
+	unsettled map[int64]bool             // the parked lookups whose ids never reached the journal
 	lookedUp  bool                       // the recorder had the time for all its lookups
 	noted     map[string]bool            // the notes given so far
 	families  families
@@ -129,11 +129,11 @@ type builder struct {
 	index     index
 	future    future
 	offers    map[uint64][]*delegation   // tool calls that may start a sub-agent, by the digest of its prompt
-	waits     map[toolCall][]*item       // the sub-agents' calls that stand for a tool call
+	waits     map[toolCall][]*item       // the final calls of the sub-agents that gave a tool call's result
 	runs      map[toolCall]*item         // inferred tool runs
-	invoked   map[string]*journal.Mark   // invocations, by the call that they announce
-	joins     map[string][]*journal.Mark // joins waiting for the next call, by session
-	spawns    map[string]*journal.Mark   // by the session that they start
+	invoked   map[string]*journal.Mark   // invocation marks, by the name of the call that they announce
+	joins     map[string][]*journal.Mark // join marks waiting for the next call, by session
+	spawns    map[string]*journal.Mark   // spawn marks, by the session that they start
 }
 
 func newBuilder(j *journal.Journal) *builder {
@@ -199,6 +199,7 @@ func (b *builder) decode() {
 			r.Ended, r.Unrecorded = true, e.End.Unrecorded
 		}
 	}
+	// A call that began and has no end was in flight, unless a lost entry or a damaged line may have held its end.
 	r.InFlight = max(0, len(open)-r.LostCalls-len(b.journal.Damage.Lines))
 	slices.SortStableFunc(b.all, byStart)
 	for i, it := range b.all {
@@ -265,20 +266,21 @@ func (b *builder) model() {
 	}
 }
 
-// place finds a call's session, id and predecessors. Calls must be placed in start order.
+// place finds a call's session, its node id, its dependencies and the call whose tokens its prompt extends. Calls must
+// be placed in the order of their starts.
 func (b *builder) place(it *item) {
 	stored := it.call.Talk
-	it.call.Talk = stored.Joined()
+	it.call.Talk = stored.Joined() // the journal stores only the new messages, and the search needs all
 	defer func() { it.call.Talk = stored }()
 	b.join(it)
 	b.nameCall(it)
 	it.continues, it.matchedBy = b.predecessor(it)
 	if it.continues != nil {
 		it.continues.continued = true
-		it.continues.end = min(it.continues.end, it.start) // its client had already moved on
+		it.continues.end = min(it.continues.end, it.start) // a client may go on before the stream has ended
 		it.inherit()
 	}
-	if b.stated(it) {
+	if b.stated(it) { // a header or mark names the dependencies
 		b.enlist(it, it.dependency())
 	} else {
 		b.infer(it)
@@ -291,10 +293,10 @@ func (b *builder) place(it *item) {
 	b.markPlaced(it)
 }
 
-// predecessor finds the call that it continues in its family. Sub-agents with equal prompts may say the
-// same, so a session that has begun is searched first.
+// predecessor finds the call in the same family whose conversation a call continues, and the evidence. Sub-agents with
+// equal prompts may give equal answers, so a strong match in the call's own session wins over the rest of the family.
 func (b *builder) predecessor(it *item) (*item, string) {
-	if b.counts[it.session] > 1 {
+	if b.counts[it.session] > 1 { // the count includes this call
 		o, evidence := b.index.predecessor(it, func(o *item) bool { return o.session == it.session })
 		if o != nil && (evidence == Said || evidence == ToolIDs) {
 			return o, evidence

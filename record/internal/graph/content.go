@@ -11,12 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// content reads the tokens and the text of items from the journal.
+// content reads the tokens and the text of items from the journal. They are not kept in memory while the graph is
+// built.
 type content struct {
 	loader        *journal.Loader
 	bySeq         map[int64]*item
-	holders       map[uint64]*journal.Call   // the call that has a system prompt or tool list, by digest
-	recent        map[uint64]json.RawMessage // some of those texts
+	holders       map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
+	recent        map[uint64]json.RawMessage // a small cache of those texts
 	input, output []uint32                   // buffers
 }
 
@@ -27,8 +28,8 @@ func newContent(j *journal.Journal) *content {
 	}
 }
 
-// Fill adds the tokens and the text to n, a copy of node i. They are valid until the next call. The
-// tokens that a prompt keeps of an earlier call are placeholders.
+// Fill adds the tokens and the text to n, a copy of node i. The tokens are valid until Fill is called again. The first
+// n.Keep tokens of a prompt are placeholders, because the trace takes them from the earlier call that the node extends.
 func (t *Task) Fill(i int, n *trace.Node) (err error) {
 	c := t.content
 	it := t.items[i]
@@ -57,7 +58,7 @@ func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 		c.input = it.context(c.input, n.Keep, n.InputTokens)
 		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(c.input))
 	}
-	if it.opening != nil {
+	if it.opening != nil { // the prompt has block ids in place of token ids
 		n.Input = it.opening.blocks(n.ID)
 	}
 	if it.hasOutput() {
@@ -74,7 +75,8 @@ func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 	return err
 }
 
-// toolUse returns the arguments and the result of a tool call.
+// toolUse returns the arguments and the result of a tool call. The journal stores each message only once, so a result
+// that is not among the request's new messages is sought in earlier ones: first in those after the asker's request.
 func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
 	tools := c.loader.Text(u.asker.call).Talk.Tools
 	if u.index >= len(tools) { // the loader has failed
@@ -83,7 +85,7 @@ func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
 	tool, user := tools[u.index], c.loader.Text(u.user.call)
 	result = resultOf(user.Talk.Messages, tool.ID)
 	for _, from := range []int{u.asker.call.Talk.Len(), 0} {
-		if result == nil && from < user.Talk.Keep { // an earlier call had the same messages
+		if result == nil && from < user.Talk.Keep { // the first Keep messages are stored with earlier calls
 			result = resultOf(c.messages(u.user, user, from), tool.ID)
 		}
 	}

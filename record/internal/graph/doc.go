@@ -19,8 +19,7 @@
 //	open      said of an item for which nothing waits yet
 //	talk      a call's conversation in the journal; its Roles have a letter for each message: s, u, a or t (tool)
 //
-// Throughout, the variable it is the item being placed, o is another item, and before is the call that it follows.
-// Where a comment says "it", it usually means that variable.
+// Throughout, the variable "it" is the item being placed, "o" is another item, and "before" is the preceding call.
 //
 // # The stages
 //

@@ -11,8 +11,9 @@ import (
 // handoverMs is the longest time after one agent in which another one may be the next step of a workflow.
 const handoverMs = 1000
 
-// doubt says why the tasks may not be the jobs that ran, or returns "". Branches and steps of a workflow
-// that repeat no text of each other look like separate users, and only a name tells them apart.
+// doubt says why the inferred tasks may not be the jobs that really ran, or returns "". The branches and steps of one
+// workflow look like separate users if they repeat no text of each other, and only a header could tell the difference.
+// So doubt looks for signs of a split workflow among the tasks that no header names.
 func (r *Recording) doubt() string {
 	var unnamed, single, overlapping, handovers int
 	var latest *item // the call that ended last in the earlier tasks
@@ -28,7 +29,7 @@ func (r *Recording) doubt() string {
 			if len(f.calls) == 1 {
 				single++
 			}
-			// The task ran into the next one, or an earlier task ran into it.
+			// This task was still running when the next one began, or an earlier task was when this one began.
 			if !last.answeredBy(nextMs) || latest != nil && !latest.answeredBy(first.start) {
 				overlapping++
 			}
@@ -56,8 +57,8 @@ func (r *Recording) doubt() string {
 	return fmt.Sprintf("of %s that no header names, %s", human.Plural(unnamed, "task"), why)
 }
 
-// isHandover reports whether next begins a task of another agent than the one that last belongs to. A
-// system prompt may differ from job to job, so that alone counts only if next follows at once.
+// isHandover reports whether the task that next begins is run by another kind of agent than the task of last. One
+// agent's system prompt may differ from job to job, so such a difference counts only if next follows at once.
 func isHandover(last, next *item) bool {
 	p, q := preambleOf(last.family.calls[0]), preambleOf(next)
 	if p.model != q.model || p.tools != q.tools {

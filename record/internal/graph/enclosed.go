@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// span is the time range of related calls without identifying HTTP headers.
+// span is the time range of a family, that is, of related calls, which no HTTP header names. It may turn out to be a
+// sub-agent that ran inside a gap: the time between two calls, g.before and g.it, of another agent.
 type span struct {
 	first      *item
 	start, end float64
@@ -43,21 +44,21 @@ func (b *builder) spans() (all []*span) {
 	}
 	for _, s := range all {
 		if count[s.kind] == 1 { // its system prompt may hold the text of one job
-			// Any constant will do: it makes one kind of those that differ only in the system prompt.
+			// Any constant will do: it puts the spans that differ only in a unique system prompt into one kind.
 			s.kind.system = 1
 		}
 	}
 	return all
 }
 
-// adoptEnclosed makes a conversation a sub-agent if a wait encloses it and ends just after it. Frameworks
-// wrap the task and the answer of a sub-agent in their own ways, so time is all the evidence there is.
+// adoptEnclosed makes a conversation a sub-agent if it lies inside another agent's gap, and that gap ends just after
+// it. Frameworks wrap the task and the answer of a sub-agent in their own ways, so time is all the evidence there is.
 //
-// An agent that delegates does so in every job, whereas another user's conversation fits a wait by chance.
-// So conversations are adopted only if most of their kind fit.
+// An agent that delegates does so in every job, whereas another user's conversation fits a gap only by chance. So a
+// conversation is adopted only if most conversations of its kind (model, system prompt and tools) fit a gap.
 func (b *builder) adoptEnclosed() {
 	spans := b.spans()
-	// First find the conversations that fit a wait, then let each kind vote, and then adopt the kinds that win.
+	// First find the conversations that fit a gap, then let each kind vote, and then adopt the kinds that win.
 	inside := enclosures(b.gaps, spans)
 	fits, waited := map[*span]bool{}, map[*family]bool{}
 	for _, g := range b.gaps {
@@ -70,7 +71,7 @@ func (b *builder) adoptEnclosed() {
 	for _, s := range spans {
 		if fits[s] {
 			lead[s.kind]++
-		} else if !waited[s.first.family] {
+		} else if !waited[s.first.family] { // a conversation that seems to be a parent itself does not vote
 			lead[s.kind]--
 		}
 	}
@@ -88,7 +89,8 @@ func (b *builder) adoptEnclosed() {
 	}
 }
 
-// enclosures assigns each span to the gap around it that begins or ends nearest to it. It sorts gaps.
+// enclosures assigns each span to one of the gaps that contain it: the gap whose start or end is nearest to the span's.
+// It sorts gaps in place.
 func enclosures(gaps []*gap, spans []*span) map[*gap][]*span {
 	slices.SortStableFunc(gaps, func(a, b *gap) int { return cmp.Compare(a.before.end, b.before.end) })
 	inside := map[*gap][]*span{}
@@ -103,6 +105,7 @@ func enclosures(gaps []*gap, spans []*span) map[*gap][]*span {
 		nearest := math.Inf(1)
 		for _, g := range open {
 			distance := min(s.start-g.before.end, g.it.start-s.end)
+			// The order of placement must agree with the times, or the new edges could form a cycle.
 			isBetween := distance >= 0 && g.before.placed < s.first.placed && s.placed < g.it.placed
 			if isBetween && distance <= nearest && !arePeers(g.before, s.first) {
 				best = g
@@ -116,16 +119,18 @@ func enclosures(gaps []*gap, spans []*span) map[*gap][]*span {
 	return inside
 }
 
-// arePeers reports whether two calls look like those of two users of one agent.
+// arePeers reports whether two calls look like those of two users of one agent, rather than of a parent and its
+// sub-agent: they have the same model, system prompt and tools, or at least the same non-empty list of tools.
 func arePeers(a, b *item) bool {
 	p, q := preambleOf(a), preambleOf(b)
 	return p == q || p.tools != 0 && p.tools == q.tools
 }
 
-// awaits returns the spans that the gap waited for, by start time: one that ends just before the gap does,
-// and those that start with the gap, or that start with or lead up to another such span.
+// awaits returns the spans inside a gap for which the gap's agent waited, by start time. Those are the spans that end
+// just before the gap ends or start just after it starts, and in turn those that start with or lead up to an awaited
+// span. There are none unless some span, or a sub-agent that is already known (hiddenUntil), ends just before the gap.
 func (g *gap) awaits(inside []*span) (awaited []*span) {
-	// The more conversations there are, the closer one comes by chance.
+	// The tolerance shrinks with the number of conversations, because one of many comes close by chance.
 	within := g.reactionMs(len(inside))
 	endsLast := func(s *span) bool { return g.it.start-s.end < within }
 	if len(inside) == 0 || !slices.ContainsFunc(inside, endsLast) && g.hiddenUntil() == 0 {
@@ -148,8 +153,9 @@ func (g *gap) awaits(inside []*span) (awaited []*span) {
 	return awaited
 }
 
-// nest puts conversations between the calls of a gap. They take the place of its waits if there are enough
-// of them. Otherwise it is not known which tool ran them, and the end of all is hidden.
+// nest makes conversations sub-agents between the two calls of a gap. If there are at least as many conversations as
+// inferred tool runs or pauses (g.waits), the conversations replace those. Otherwise it is not known which tool ran
+// them, so all runs stay, with an unknown end that [builder.estimateUnseen] fills in.
 func (b *builder) nest(g *gap, awaited []*span) {
 	var leaves []*item
 	for _, s := range awaited {
@@ -163,7 +169,7 @@ func (b *builder) nest(g *gap, awaited []*span) {
 	}
 	for _, w := range g.waits {
 		w.end = w.start
-		w.replaced = len(g.waits) <= len(awaited) && !w.shared
+		w.replaced = len(g.waits) <= len(awaited) && !w.shared // a shared run stays, because other calls wait for it
 		if w.inferred != nil {
 			w.inferred.unseenMs = g.waitedMs
 		}
@@ -177,8 +183,8 @@ func (b *builder) nest(g *gap, awaited []*span) {
 	g.it.wait(true, leaves...)
 }
 
-// lastEnded returns what the item it waits for among calls: the last one to end before it starts, and those that ran
-// beside that one. If none had ended, it returns first.
+// lastEnded returns the calls for which an item waits: the last of calls to end before the item starts, and those that
+// overlapped with that last one. If none had ended, it returns first.
 func lastEnded(calls []*item, it, first *item) []*item {
 	ended := slices.DeleteFunc(slices.Clone(calls), func(o *item) bool { return o.end > it.start || o.placed > it.placed })
 	if len(ended) == 0 {

@@ -11,14 +11,14 @@ import (
 // family is a session and its descendants, which become one task.
 type family struct {
 	task    string
-	unnamed bool    // the grouping was inferred
+	unnamed bool    // no header or mark names the task, so the grouping was inferred
 	calls   []*item // by start time
 	tools   []*item // tool runs marked by the agent
-	nodes   []*item // all that become nodes
-	// branches holds the calls that end a conversation, while nothing waits for them.
+	nodes   []*item // all items that become nodes of the trace
+	// branches holds the final calls of conversations, as long as nothing waits for them.
 	branches []*item
-	// openTools holds the tool runs for which nothing may wait yet, and longestMs bounds the duration
-	// of the calls. They keep searches short in a long session.
+	// openTools holds the marked tool runs for which perhaps nothing waits yet, and longestMs is an upper bound on the
+	// duration of the calls. Both only keep searches short in a long session.
 	openTools []*item
 	longestMs float64
 }
@@ -84,7 +84,7 @@ func (f *families) anonymous(parent string) (string, *family) {
 	}
 }
 
-// join finds the session and the family of a call. A name from a header or mark decides. Without one, the call joins
+// join finds the session and the family of a call. A name from a header or mark decides. A call without a name joins
 // the conversation that it continues, or the family of the calls that it quotes, or else starts a task.
 func (b *builder) join(it *item) {
 	who := b.who(it)
@@ -97,7 +97,7 @@ func (b *builder) join(it *item) {
 			parent = s.Parent
 		}
 		if parent == "" && b.counts[who.Session] == 0 && b.origin(it).asked != nil {
-			parent = it.origin.asked.by.session
+			parent = it.origin.asked.by.session // a tool call of that session has this new session's prompt as an argument
 		}
 		it.session, it.family = who.Session, b.families.of(who.Session, who.Task, parent)
 		return
@@ -108,7 +108,7 @@ func (b *builder) join(it *item) {
 		it.evidence = evidence
 		return
 	}
-	calls := b.origin(it).calls
+	calls := b.origin(it).calls // the calls whose output the prompt repeats
 	switch {
 	case len(calls) == 0:
 		it.session, it.family = b.families.anonymous("")
@@ -120,7 +120,7 @@ func (b *builder) join(it *item) {
 	}
 }
 
-// unite merges the unnamed families of calls that another call quotes.
+// unite merges the families of calls that one prompt quotes, since they belong to one job. Named families stay apart.
 func (b *builder) unite(calls []*item) {
 	into := calls[0].family
 	for _, o := range calls[1:] {
@@ -149,7 +149,8 @@ func sameAgent(a, b *item) bool {
 	return a.call.Talk != nil && b.call.Talk != nil && a.call.Talk.System.Digest == b.call.Talk.System.Digest
 }
 
-// who merges a call's identity from its request and from its invocation mark.
+// who returns a call's identity: what its request states, completed by the invocation mark with which the agent
+// announced the call.
 func (b *builder) who(it *item) journal.Who {
 	who := it.call.Who
 	m := b.invoked[who.Call]

@@ -8,7 +8,8 @@ import (
 )
 
 // index finds the call that a request continues. It holds the calls placed so far, under each key by which a later
-// request may refer to them. Its lists are in the order of the calls' starts.
+// request may refer to them. Its lists are in the order of the calls' starts. Messages are compared by digest: in a
+// [journal.Talk], Chain[i] covers messages 0 to i, and Roles has a letter for each message (s, u, a, or t for a tool).
 type index struct {
 	byResponse map[string]*item
 	byStored   map[string]*item   // the latest call of each conversation that the server holds
@@ -54,8 +55,9 @@ func (x *index) add(it *item) {
 	}
 }
 
-// predecessor returns the call that it continues, or nil, and the evidence. A candidate's response
-// must have been complete when it started. If within is set, only such calls are searched.
+// predecessor returns the call that a request continues, or nil, and the kind of evidence. It tries the strongest
+// evidence first. A candidate's response must have been complete when the request started. If within is set, only the
+// calls that it accepts are searched.
 func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 	fits := func(o *item) bool {
 		return o != nil && o != it && o.answeredBy(it.start) && (within == nil || within(o))
@@ -70,11 +72,12 @@ func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 		if o := x.dropped(t, fits); o != nil {
 			return o, Dropped
 		}
-		var asked *item // the call that requested the last tool result
+		var asked *item // the call that asked for the request's last tool result
 		if n := len(t.Answers); n > 0 {
 			asked = x.byTool[t.Answers[n-1]]
 		}
-		// The id is strong evidence only if it is unique, and no assistant message follows the last tool result.
+		// The tool call's id is strong evidence only if it is unique, and no assistant message follows its result.
+		// Otherwise the id counts only if the messages give no match.
 		if fits(asked) && !x.reused[t.Answers[len(t.Answers)-1]] && !answersAfterLastResult(t.Roles) {
 			return asked, ToolIDs
 		}
@@ -94,8 +97,9 @@ func answersAfterLastResult(roles string) bool {
 	return strings.LastIndexByte(roles, 'a') > strings.LastIndexByte(roles, 't')
 }
 
-// dropped returns the call whose request t repeats with more user messages and without its response,
-// as an agent does that rejects a response.
+// dropped returns the call whose messages t repeats, followed by further user messages in place of that call's
+// response. An agent sends such a request when it rejects a response. The loop goes back over the trailing user
+// messages.
 func (x *index) dropped(t *journal.Talk, fits func(*item) bool) *item {
 	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 && t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
 		if o := x.choose(x.byTalk[t.Chain[i-1]], fits); o != nil {
@@ -105,7 +109,8 @@ func (x *index) dropped(t *journal.Talk, fits func(*item) bool) *item {
 	return nil
 }
 
-// byMessages returns the call whose conversation is the longest prefix of chain.
+// byMessages returns the call whose conversation is the longest prefix of chain. The evidence is Said if the call's
+// response follows there too, and Talked if another assistant message stands in its place.
 func (x *index) byMessages(chain []uint64, roles string, fits func(*item) bool) (*item, string) {
 	for i := len(chain) - 1; i >= 0; i-- {
 		if o := x.choose(x.byNext[chain[i]], fits); o != nil {
@@ -136,7 +141,8 @@ func (x *index) choose(alike []*item, fits func(*item) bool) (best *item) {
 	return best
 }
 
-// prefix returns the call whose entire prompt is a prefix of this call's prompt.
+// prefix returns the call whose entire prompt is a proper prefix of this call's prompt, by token ids. A prompt starts
+// with the first keep tokens of the call that it extends, so the common prefix is the smallest keep along that chain.
 func (x *index) prefix(it *item, fits func(*item) bool) (*item, string) {
 	o, keep := it.extends, it.keep
 	for o != nil {

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// future indexes all calls of the recording before any is placed. While a call is being placed, it tells what later
-// calls will do: whether they bring the results of its tool calls, quote its answer or continue it. It does not change
-// once it is built.
+// future indexes all calls of the recording before any is placed. While a call is being placed, the index tells what
+// later calls will do: whether they bring the results of the call's tools, quote its answer or continue its
+// conversation. The index does not change once it is built.
 type future struct {
 	results map[string][]*item   // the calls that bring the result of a tool call id, by start time
 	hearers map[response][]*item // the calls that quote a response in an ongoing conversation, by start time
-	prompts map[uint64]bool      // digests of all prompts
+	prompts map[uint64]bool      // digests of the user texts after the last answer in any request
 	resumed map[uint64]bool      // digests of the conversations in which a user message follows an answer
 	named   map[string]bool      // ids of the responses that a request continues
-	// lastQuoted holds the order of the last call that quotes a response anywhere.
+	// lastQuoted holds, for each response, the index (item.order) of the last call that quotes it anywhere.
 	lastQuoted map[response]int
 }
 
@@ -64,7 +64,7 @@ func newFuture(calls []*item, bySeq map[int64]*item) future {
 		for _, q := range t.Quotes {
 			said := bySeq[q.Of].said()
 			f.lastQuoted[said] = it.order
-			if ongoing && q.Arg == "" {
+			if ongoing && q.Arg == "" { // a quote with Arg repeats a tool argument, not the answer
 				f.hearers[said] = append(f.hearers[said], it)
 			}
 		}
@@ -87,7 +87,8 @@ func (f *future) result(o *item, id string) *item {
 	return nil
 }
 
-// isLast reports whether o is its agent's final call: none of its tool calls got a result.
+// isLast reports whether o is its agent's final call: none of its tool calls got a result. A user message may still
+// resume the conversation, which [future.ends] rules out too.
 func (f *future) isLast(o *item) bool {
 	if o.call.Talk == nil {
 		return true
@@ -106,15 +107,16 @@ func (f *future) ends(o *item) bool {
 	return f.isLast(o) && !isResumed
 }
 
-// idles reports whether o only ends its agent's turn until a sub-agent of its own wakes it.
+// idles reports whether o is only a pause, not an answer: its agent has sub-agents of its own, and a user message,
+// which is taken for a notice from one of them, resumes the conversation later.
 func (f *future) idles(o *item) bool {
 	return o.agent.delegates && o.call.Talk != nil && f.resumed[o.call.Talk.Next]
 }
 
-// heardAfter reports whether a call that starts after it quotes o's response.
+// heardAfter reports whether a call that starts after the one being placed quotes o's response.
 func (f *future) heardAfter(o, it *item) bool { return len(startingAfter(f.hearers[o.said()], it)) > 0 }
 
-// final follows the tool results from a call to the last one of its loop.
+// final follows an agent's loop of tool calls and results, from a call to the last call of that loop.
 func (f *future) final(it *item) *item {
 	for it.call.Talk != nil && len(it.call.Talk.Tools) > 0 {
 		next := f.result(it, it.call.Talk.Tools[0].ID)
@@ -126,8 +128,9 @@ func (f *future) final(it *item) *item {
 	return it
 }
 
-// likeliest chooses among tool calls with equal arguments the one that a sub-agent runs: that whose agent
-// is the first to quote its answer, or else the first to go on after it, or else the oldest.
+// likeliest is given a sub-agent's first call, and chooses the tool call that started it among several with equal
+// arguments. It prefers the tool call whose agent is the first to quote the sub-agent's answer, then the one whose
+// result is sent soonest after the sub-agent's end, and then the oldest.
 func (f *future) likeliest(first *item, all []*delegation) *delegation {
 	if len(all) == 1 {
 		return all[0]
@@ -139,7 +142,8 @@ func (f *future) likeliest(first *item, all []*delegation) *delegation {
 	}
 	hearers := startingAfter(f.hearers[last.said()], last)
 	for _, h := range hearers[:min(len(hearers), maxAlike)] {
-		if h.start < last.end || len(byTool) < len(all) { // some servers number tool calls from 0 in every response
+		// Ids identify nothing if they repeat: some servers number tool calls from 0 in every response.
+		if h.start < last.end || len(byTool) < len(all) {
 			continue
 		}
 		for _, id := range slices.Backward(h.call.Talk.Joined().Answers) {
@@ -150,7 +154,7 @@ func (f *future) likeliest(first *item, all []*delegation) *delegation {
 	}
 	best := all[0]
 	for _, d := range all {
-		// Prefer the earliest result that was sent after the sub-agent had ended.
+		// dueMs is the time at which the tool call's result was sent to the model.
 		if d.dueMs >= last.end && (best.dueMs < last.end || d.dueMs < best.dueMs) {
 			best = d
 		}

@@ -2,44 +2,46 @@ package graph
 
 import "slices"
 
-// gap is the time between the call before and the next call of its agent, it. It collects what the agent waited for in
-// that time.
+// gap is the time between two consecutive calls of an agent: from the end of g.before to the start of g.it, the next
+// call. It collects what the agent waited for in that time. To "join" a call is to make the next call wait for it.
 //
-// At first, each tool result in the request is taken for a tool run. If a sub-agent produced the result, the sub-agent
-// "stands for" that tool call: the call leaves results, and the sub-agent's final call enters ends. That matters in a
-// replay, where a faster server shortens a sub-agent but not a tool run.
+// At first, each tool result in the next call's request is taken for a tool run. If a sub-agent produced the result,
+// the sub-agent "stands for" that tool call: the tool call leaves g.results, and the sub-agent's final call enters
+// g.ends. That matters in a replay, where a faster server shortens a sub-agent but not a tool run.
 type gap struct {
 	it, before *item
-	prompted   bool    // the request has a new user message
-	results    []int   // before's tool calls whose results it brings, and for which no sub-agent stands
-	ends       []*item // calls of other agents that it waits for
+	prompted   bool    // the next call has a new user message
+	results    []int   // indexes of before's tool calls that got a result, and for which no sub-agent stands
+	ends       []*item // the calls of other agents for which the next call waits
 	waitedMs   float64 // the end of the last sub-agent that stands for a tool call; 0 if there is none
-	waits      []*item // the tool runs or the pause that were inferred for it
+	waits      []*item // the tool runs or the pause that were inferred for the gap
 	unassigned bool    // another agent ran, and it is not known which tool waited for it
-	// heard lists the tool results that quote a response; "" is any other message.
+	// heard maps each response that the next call quotes to the places of the quotes: the id of a tool call for a quote
+	// in its result, or "" for a quote in any other message.
 	heard map[response][]string
 }
 
 const (
-	// noticeMs is the longest time from the end of a sub-agent to a message that is taken for its notice
-	// although it does not quote the answer.
+	// A notice is a user message that tells an agent that its background sub-agent has ended. A message that does not
+	// quote the sub-agent's answer is taken for a notice if it comes within noticeMs.
 	noticeMs = 5000
 	// An agent needs at most quickMs to go on after a sub-agent, and up to slowMs after a long one.
 	quickMs, slowMs = 250, 1000
 )
 
-// awaited finds the calls of other agents that a call waits for. Only its agent's own descendants can
-// stand for its tool calls.
+// awaited returns the gap between before and a new call, with the calls of other agents for which the new call waits.
+// Only the descendants of the new call's agent can stand for that agent's tool calls.
 func (b *builder) awaited(it, before *item) *gap {
 	g := b.newGap(it, before)
 	brought := len(g.results) > 0
-	for _, i := range slices.Clone(g.results) { // another branch of the conversation has had these results
+	// Another request that continues before may have brought the same results. Reuse the sub-agents found for them.
+	for _, i := range slices.Clone(g.results) {
 		for _, o := range b.waits[toolCall{before, g.toolID(i)}] {
 			b.replace(g, g.toolID(i), o)
 		}
 	}
-	// Go through the final calls of the agent's descendants. A report is deleted once it is settled, and stays if a
-	// later call of the agent may still wait for it.
+	// A report is the final call of one of the agent's descendants. The function returns true to delete a report that
+	// is settled, and false to keep one for which a later call of the agent may still wait.
 	var unnamed []*item // sub-agents of before whose tool call is unknown
 	it.agent.reports = slices.DeleteFunc(it.agent.reports, func(r report) bool {
 		if r.call.end > it.start {
@@ -53,13 +55,13 @@ func (b *builder) awaited(it, before *item) *gap {
 			return true
 		case b.future.heardAfter(r.call, it): // a later call quotes the answer
 			return false
-		case r.child.starter == before && r.child.via == "":
+		case r.child.starter == before && r.child.via == "": // before started the sub-agent, by an unknown tool call
 			if r.call.open {
 				unnamed = append(unnamed, r.call)
 			}
 			return true
 		}
-		return b.guess(g, r) || r.call.agent != r.child
+		return b.guess(g, r) || r.call.agent != r.child // only the report of a direct child is kept for later
 	})
 	b.standIn(g, unnamed...)
 	b.joinSideCalls(g)
@@ -67,7 +69,7 @@ func (b *builder) awaited(it, before *item) *gap {
 	return g
 }
 
-// newGap notes what the request of it brings: a user message, results of before's tool calls, and quoted responses.
+// newGap notes what the next call's request brings: a user message, results of before's tool calls, and quotes.
 func (b *builder) newGap(it, before *item) *gap {
 	g := &gap{it: it, before: before}
 	t := it.call.Talk
@@ -80,11 +82,11 @@ func (b *builder) newGap(it, before *item) *gap {
 			g.results = append(g.results, i)
 		}
 	}
-	for _, q := range slices.Concat(t.Quotes, t.Parts) {
+	for _, q := range slices.Concat(t.Quotes, t.Parts) { // Parts quote only the result within a response
 		if g.heard == nil {
 			g.heard = map[response][]string{}
 		}
-		if said := b.bySeq[q.Of].said(); q.Arg == "" {
+		if said := b.bySeq[q.Of].said(); q.Arg == "" { // a quote with Arg repeats a tool argument, not the answer
 			g.heard[said] = append(g.heard[said], q.Result)
 		}
 	}
@@ -93,9 +95,9 @@ func (b *builder) newGap(it, before *item) *gap {
 
 func (g *gap) toolID(i int) string { return g.before.call.Talk.Tools[i].ID }
 
-// reactionMs returns how soon after the end of a conversation the gap must end to count as a reaction to it. That is a
-// tenth of the gap, between quickMs and slowMs. It shrinks with the number of conversations in the gap, because one of
-// many ends near the gap's end by chance.
+// reactionMs returns how soon after the end of a conversation the gap must end to count as a reaction to that
+// conversation. The limit is a tenth of the gap, clamped between quickMs and slowMs. It is also at most a quarter of
+// the gap divided by the number of conversations in it, because one of many ends near the gap's end by chance.
 func (g *gap) reactionMs(conversations int) float64 {
 	all := g.it.start - g.before.end
 	return min(max(quickMs, all/10), slowMs, all/float64(4*max(1, conversations)))
@@ -103,14 +105,15 @@ func (g *gap) reactionMs(conversations int) float64 {
 
 func (g *gap) endsJustAfter(ms float64) bool { return g.it.start-ms < g.reactionMs(1) }
 
-// join makes the call wait for o.
+// join makes the next call wait for o.
 func (g *gap) join(o *item) {
 	if !slices.Contains(g.ends, o) {
 		g.ends = append(g.ends, o)
 	}
 }
 
-// replace lets the final call of a sub-agent stand for a tool call, if the request brings its result.
+// replace joins o, the final call of a sub-agent. If the next call brings the result of before's tool call id, the
+// sub-agent also stands for that tool call, which then gets no tool run.
 func (b *builder) replace(g *gap, id string, o *item) {
 	g.join(o)
 	i := issued(g.before, id)
@@ -124,7 +127,7 @@ func (b *builder) replace(g *gap, id string, o *item) {
 	}
 }
 
-// hear joins a descendant whose answer the request quotes, and reports whether it does.
+// hear joins a descendant's final call if the next call quotes its answer, and reports whether that is so.
 func (b *builder) hear(g *gap, r report) bool {
 	places := g.heard[r.call.said()]
 	if len(places) == 0 {
@@ -141,10 +144,11 @@ func (b *builder) hear(g *gap, r report) bool {
 	return true
 }
 
-// guess joins a descendant whose answer no call quotes, because it is short or was rewritten. It reports
-// whether it did.
+// guess decides by timing whether to join a descendant's final call whose answer no call quotes, because the answer is
+// short or was rewritten. It reports whether the report is settled.
 func (b *builder) guess(g *gap, r report) bool {
 	o, child := r.call, r.child
+	// The next call brings the result of the tool call that started the child. A finished child gave that result.
 	if child.starter == g.before && g.it.call.Talk != nil && slices.Contains(g.it.call.Talk.Answers, child.via) {
 		done := child.last.end <= g.it.start && b.future.isLast(child.last) && !b.future.idles(child.last)
 		if done && (o.open || o == child.last) {
@@ -152,13 +156,14 @@ func (b *builder) guess(g *gap, r report) bool {
 		}
 		return done
 	}
+	// Otherwise the sub-agent ran in the background. Only a direct child is then joined, on one of the signs below.
 	if o.agent != child {
 		return false
 	}
 	if g.endsJustAfter(o.end) {
 		b.standIn(g, o)
 	}
-	isLastChance := b.future.ends(g.it)
+	isLastChance := b.future.ends(g.it) // no later call of this conversation could wait for the sub-agent
 	noticed := g.prompted && (len(g.results) > 0 || g.it.start-max(o.end, g.before.end) <= noticeMs)
 	endedInGap := g.waitedMs > 0 && o.end > g.before.end // and the agent is known to have waited for a sub-agent
 	if noticed || isLastChance || g.it.call.Talk == nil || endedInGap {
@@ -167,8 +172,9 @@ func (b *builder) guess(g *gap, r report) bool {
 	return slices.Contains(g.ends, o)
 }
 
-// standIn joins sub-agents whose tool calls are unknown. They stand for the remaining ones if there are enough
-// of them. Otherwise any of these may have waited for them.
+// standIn joins the final calls of sub-agents whose tool calls are unknown. If there are at least as many sub-agents as
+// unexplained tool results, they stand for those tool calls in order. Otherwise any of the tools may have run a
+// sub-agent, so all keep their runs and the gap is marked as unassigned.
 func (b *builder) standIn(g *gap, ends ...*item) {
 	var ids []string
 	for _, i := range g.results {
@@ -185,8 +191,8 @@ func (b *builder) standIn(g *gap, ends ...*item) {
 	}
 }
 
-// others joins the calls that are not known to descend from the agent: one that sent it a prompt, those that
-// a message quotes, and conversations that ran inside a tool. brought is set if the request has tool results.
+// others joins the calls that are not known to descend from the gap's agent: a call that sent the agent a prompt, calls
+// that a message quotes, and conversations that ran inside a tool. brought is set if the next call has tool results.
 func (b *builder) others(g *gap, brought bool) {
 	it := g.it
 	if t := it.call.Talk; t != nil {
@@ -211,7 +217,8 @@ func (b *builder) others(g *gap, brought bool) {
 	if brought || len(g.ends) > 0 {
 		return
 	}
-	for _, o := range it.family.since(g.before.end) { // agents that take turns
+	// Nothing else explains the gap, so look for agents that took their turns in it.
+	for _, o := range it.family.since(g.before.end) {
 		ready := o != g.before && o.open && o.end <= it.start && b.future.isLast(o)
 		if ready && g.takesTurnsWith(o.agent) {
 			g.join(o)
@@ -219,8 +226,8 @@ func (b *builder) others(g *gap, brought bool) {
 	}
 }
 
-// takesTurnsWith reports whether the gap's agent may follow another one without having started it. That is a main
-// agent, an ancestor, or another descendant of the agent whose call before started the gap's agent.
+// takesTurnsWith reports whether the gap's agent may wait for another agent that it has not started. The other must be
+// a main agent or an ancestor, or else, if g.before started the gap's agent, a descendant of g.before's agent.
 func (g *gap) takesTurnsWith(other *agent) bool {
 	own := g.it.agent
 	if other.parent == nil || other.above(own) {
@@ -229,10 +236,11 @@ func (g *gap) takesTurnsWith(other *agent) bool {
 	return own.starter == g.before && g.before.agent.above(other)
 }
 
-// message joins the call of another agent whose tool call sent the new prompt.
+// message handles an agent that another agent prompts again. If the new user message is an argument of the other
+// agent's tool call, it joins the call that made that tool call.
 func (b *builder) message(g *gap) {
 	a := g.it.agent
-	if !g.prompted || g.it.origin != nil || g.it.matchedBy == Dropped {
+	if !g.prompted || g.it.origin != nil || g.it.matchedBy == Dropped { // origin: the prompt was looked up before
 		return
 	}
 	d := b.delegation(g.it, func(by *item) bool { return by.family == g.it.family && by.agent != a })
@@ -246,7 +254,8 @@ func (b *builder) message(g *gap) {
 	}
 }
 
-// encloses reports whether a is a main agent that began in the gap, and that no header assigns to another task.
+// encloses reports whether an agent may be an undetected sub-agent in the gap: it has no parent and no dependency so
+// far, it began in the gap, and no header assigns it to another task.
 func (g *gap) encloses(a *agent) bool {
 	first := a.first
 	unassigned := first.family == g.it.family || first.family.unnamed
@@ -254,8 +263,8 @@ func (g *gap) encloses(a *agent) bool {
 	return a.parent == nil && len(first.after) == 0 && beganInGap && unassigned
 }
 
-// adopt makes a conversation whose answer is a tool's result a sub-agent of that tool call. Frameworks that
-// wrap the argument in a prompt of their own leave no other trace. o is its final call, or nil.
+// adopt makes the conversation that ends with o, if any, a sub-agent of the tool call id, whose result quotes o's
+// answer. A framework that wraps the tool's argument in a prompt of its own leaves no other evidence of a sub-agent.
 func (b *builder) adopt(g *gap, id string, o *item) {
 	if o == nil || o.agent == g.it.agent || o.agent.above(g.it.agent) || issued(g.before, id) < 0 {
 		return
@@ -264,11 +273,11 @@ func (b *builder) adopt(g *gap, id string, o *item) {
 	b.replace(g, id, o)
 }
 
-// adoptQuoted makes sub-agents of the conversations that ran inside the gap and whose answers a user message
-// quotes, wholly or in their results, one for each quote. An agent without tool calls delegates so, often under
-// its own system prompt.
+// adoptQuoted makes sub-agents of the conversations that ran inside the gap and whose answers a user message quotes,
+// wholly or in part. Each quote adopts at most one conversation. An agent without tool calls delegates in this way,
+// often under its own system prompt.
 func (b *builder) adoptQuoted(g *gap) {
-	explained := map[response]int{} // quotes for which the call already waits
+	explained := map[response]int{} // for each response, the number of joined calls that gave it
 	for _, o := range g.ends {
 		explained[o.said()]++
 	}
@@ -291,8 +300,7 @@ func (b *builder) adoptQuoted(g *gap) {
 	}
 }
 
-// makeChild makes the agent of call o a sub-agent that began after the gap's first call, through the tool
-// call id, or through none if id is empty.
+// makeChild makes o's agent a sub-agent that g.before started, through the tool call id unless that is empty.
 func (b *builder) makeChild(g *gap, id string, o *item) {
 	if o.family != g.it.family {
 		b.families.merge(g.it.family, o.family)
@@ -305,8 +313,8 @@ func (b *builder) makeChild(g *gap, id string, o *item) {
 	a.first.wait(true, g.before)
 }
 
-// hiddenUntil returns the end of a sub-agent if the call followed it at once, or else 0. The other tools of
-// the gap then ended at some unknown time before.
+// hiddenUntil returns the end of the last awaited sub-agent if the next call followed at once, or else 0. In the first
+// case the gap's length says nothing about its tools: they ended at some unknown time before the sub-agent.
 func (g *gap) hiddenUntil() float64 {
 	if g.waitedMs > 0 && g.endsJustAfter(g.waitedMs) {
 		return g.waitedMs

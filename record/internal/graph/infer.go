@@ -12,13 +12,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// infer finds the dependencies of a call that states none. The call follows the one whose conversation it continues, or
-// those that started it as a sub-agent, or else the latest call that had ended. It also waits for whatever explains the
-// gap: sub-agents, tool runs or think time.
+// infer finds the dependencies of a call for which no header or mark states any. The call follows the call whose
+// conversation it continues, or the calls that started it as a sub-agent, or else the latest call that had ended. It
+// also waits for whatever explains the gap since then: sub-agents, tool runs or think time.
 func (b *builder) infer(it *item) {
 	before := it.continues
 	it.evidence = it.matchedBy
-	if before == nil || b.forks(it) {
+	if before == nil || b.forks(it) { // a fork repeats its parent's messages, but starts a conversation of its own
 		if b.linkOrigin(it) {
 			b.enlist(it, it.dependency())
 			return
@@ -31,7 +31,7 @@ func (b *builder) infer(it *item) {
 		return
 	}
 	w := b.awaited(it, before)
-	if it.evidence == Order {
+	if it.evidence == Order { // a new conversation also waits for the parallel ones that have ended
 		for _, o := range b.joinedWith(it, before) {
 			w.join(o)
 		}
@@ -42,7 +42,7 @@ func (b *builder) infer(it *item) {
 		w.waits = runs
 	}
 	if len(w.waits) > 0 {
-		w.heard = nil
+		w.heard = nil // frees memory: the gap is kept only for adoptEnclosed
 		b.gaps = append(b.gaps, w)
 	}
 	// An edge from before is needed only if no other dependency leads to it.
@@ -65,7 +65,7 @@ func (b *builder) linkOrigin(it *item) bool {
 	if len(calls) == 0 {
 		return false
 	}
-	if asked := it.origin.asked; asked != nil {
+	if asked := it.origin.asked; asked != nil { // a tool call has this prompt as an argument
 		launch := &gap{it: it, before: asked.by}
 		b.joinSideCalls(launch)
 		calls = append(calls, launch.ends...)
@@ -77,7 +77,7 @@ func (b *builder) linkOrigin(it *item) bool {
 	return true
 }
 
-// latest returns the last call that had ended, preferring the same session, then the parent
+// latest returns the call that ended last before a call started. It prefers the call's own session, then the parent
 // session, then the rest of the family.
 func (b *builder) latest(it *item) (found *item) {
 	rank := func(o *item) int {
@@ -111,9 +111,9 @@ func markedRuns(it, before *item) (runs []*item) {
 	})
 }
 
-// between infers the tool runs and waits between two calls. It adds one run for each new tool result
-// that no sub-agent explains, or think time if the request has a new message from the user rather than
-// an agent. A proxy only sees when all results were ready, so each duration is an upper bound.
+// between infers the tool runs or the pause in a gap. It adds one run for each new tool result that no sub-agent
+// explains, or think time if the request has a new message from the user rather than from an agent. A proxy sees only
+// when all results were ready, so each duration is an upper bound.
 func (b *builder) between(g *gap) (all []*item) {
 	it, before := g.it, g.before
 	for _, i := range g.results {
@@ -123,8 +123,8 @@ func (b *builder) between(g *gap) (all []*item) {
 		return all
 	}
 	w := &item{kind: trace.Think, id: before.id + "/w", session: it.session, family: it.family, start: before.end, end: it.start}
-	if name := b.journal.Start.PauseTool; name != "" {
-		if it.matchedBy == Dropped { // nothing of that response was run
+	if name := b.journal.Start.PauseTool; name != "" { // the agent sends this tool's results as user messages
+		if it.matchedBy == Dropped { // the agent rejected the response, so it ran no tool
 			return nil
 		}
 		w.kind = trace.Tool
@@ -148,7 +148,8 @@ func issued(o *item, id string) int {
 	return -1
 }
 
-// run returns the run of before's tool call i. It runs once: the first call with its result adds it.
+// run returns the run of g.before's tool call i. Several calls may bring the same result, but the tool ran only once,
+// so the first of them adds the run and the others share it.
 func (b *builder) run(g *gap, i int) *item {
 	it, before := g.it, g.before
 	key := toolCall{before, before.call.Talk.Tools[i].ID}
@@ -162,7 +163,7 @@ func (b *builder) run(g *gap, i int) *item {
 		start: before.end, end: it.start,
 		inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil(), mayDelegate: g.unassigned},
 	}
-	if r.inferred.unseenMs > 0 {
+	if r.inferred.unseenMs > 0 { // a sub-agent hid the run's end, which estimateUnseen fills in
 		r.end = r.start
 	}
 	r.wait(true, before)
@@ -171,8 +172,8 @@ func (b *builder) run(g *gap, i int) *item {
 	return r
 }
 
-// estimateUnseen gives a tool run whose end was hidden the median duration of that tool's other runs. To
-// last until its result was sent, it would include the sub-agent's model time, which no server could shorten.
+// estimateUnseen gives a tool run whose end a sub-agent hid the median duration of that tool's other runs. If the run
+// lasted until its result was sent, it would include the sub-agent's model time, which no server could then shorten.
 func (b *builder) estimateUnseen() {
 	var unseen, unsure []*item
 	seen := map[string][]float64{}
@@ -210,8 +211,9 @@ func (b *builder) addInferred(it *item) {
 	b.put(it)
 }
 
-// newUser reports whether there is a user message after before's response. A request whose
-// conversation the server holds contains only new messages.
+// newUser reports whether the conversation now has a user message after the response to the conversation before. The
+// evidence that links the two says where the new messages begin: after the last assistant message if the history was
+// edited (Repeated), at the start if the server holds the history (Response), and otherwise after before's messages.
 func newUser(before, now *journal.Talk, evidence string) bool {
 	known := 0
 	if evidence == Repeated {

@@ -9,10 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// item is a future node: a call, a tool run or a wait. Times are ms from the start of the recording.
+// item is a future node of the trace: a call, a tool run or a wait. Times are ms from the start of the recording.
 //
-// after holds its edges, which lead only to items that were placed earlier. An item is placed once its family and its
-// dependencies are known, and it is open until another item waits for it.
+// The field after holds the item's edges, which lead only to items that were placed earlier. An item is placed once its
+// family and its dependencies are known, and it is open until another item waits for it.
 type item struct {
 	kind       trace.Kind
 	call       *journal.Call // nil unless it is a call
@@ -29,14 +29,14 @@ type item struct {
 	continues  *item     // call whose conversation it continues, or nil
 	matchedBy  string    // evidence for continues
 	agent      *agent    // whose call it is
-	origin     *origin   // what its conversation starts from; nil until that is asked
+	origin     *origin   // the calls whose output starts its conversation; nil until first needed
 	open       bool      // nothing waits for it yet
 	ambiguous  bool      // several calls produced the responses that it repeats
 	continued  bool      // a later call continues its conversation
-	beside     []*item   // the branches for which the conversations that follow it wait too
+	beside     []*item   // parallel conversations' final calls, for which this call's followers wait too
 	shared     bool      // several calls have the result of this tool run
 	replaced   bool      // a sub-agent has taken the place of this wait
-	held       *preamble // set if the server supplies the system prompt or the tools
+	held       *preamble // the full preamble, if the server may supply the system prompt or the tools
 	order      int       // index among all calls, or among all marked tool runs
 	placed     int       // placement order among all nodes, from 1; 0 until placed
 	// Calls only: tokens and the inherited prefix.
@@ -53,11 +53,11 @@ type item struct {
 	index        int32    // among the nodes of its task
 }
 
-// toolUse is a tool call in the response of asker, whose result is in the request of user.
+// toolUse is a tool call. The call asker has it in its response, and the call user has its result in its request.
 type toolUse struct {
 	asker, user *item
 	index       int // among asker's tool calls
-	// unseenMs is set if user waited for a sub-agent, which hid the end of the run. It ended by then.
+	// unseenMs is the end of a sub-agent that hid the end of this run, or 0. The run had ended by that time.
 	unseenMs float64
 	// mayDelegate is set if the run may include the calls of another agent.
 	mayDelegate bool
@@ -74,22 +74,22 @@ type link struct {
 
 // Kinds of evidence for a call's predecessor, strongest first. The call log records the one used.
 const (
-	Stated   = "stated"   // a header or mark names it
-	Response = "response" // the request names its response, or the conversation that the server holds
-	Dropped  = "dropped"  // the request repeats its request and adds user messages, but not its response
-	ToolIDs  = "tool_ids" // the request has results of its tool calls
-	Said     = "messages" // the request repeats its conversation and response
-	Repeated = "answers"  // the request repeats its response after different messages
-	Talked   = "prompt"   // the request repeats its conversation with a different response
-	Prefix   = "tokens"   // the prompt starts with its prompt
-	Quoted   = "quotes"   // the conversation starts with its tool argument or response
-	Enclosed = "enclosed" // the conversation ran inside the wait that followed it
-	Order    = "order"    // it was the session's latest call
+	Stated   = "stated"   // a header or mark names the predecessor
+	Response = "response" // the request names the predecessor's response or server-side conversation
+	Dropped  = "dropped"  // the request repeats the predecessor's, with user messages in place of the response
+	ToolIDs  = "tool_ids" // the request has results of the predecessor's tool calls
+	Said     = "messages" // the request repeats the predecessor's messages and response
+	Repeated = "answers"  // the request repeats the predecessor's response after different messages
+	Talked   = "prompt"   // the request repeats the predecessor's messages with a different response
+	Prefix   = "tokens"   // the prompt's token ids start with those of the predecessor's prompt
+	Quoted   = "quotes"   // the conversation starts with the predecessor's tool argument or response
+	Enclosed = "enclosed" // the conversation ran inside the wait that followed the predecessor
+	Order    = "order"    // the predecessor was the latest call that had ended
 	First    = "first"    // there is no predecessor
 )
 
-// written returns the number of output tokens received by a time, and the time of the last. Chunks
-// without ids get equal shares, which is exact only at the end or with one token per chunk.
+// written returns the number of output tokens received by a time, and the arrival time of the last of them. Chunks
+// without token ids get equal shares of the output, which is exact only at the end or with one token per chunk.
 func (it *item) written(at float64) (tokens int32, lastMs float64, exact bool) {
 	if it.call == nil {
 		return 0, it.start, false
@@ -119,8 +119,8 @@ func (it *item) answeredBy(at float64) bool {
 	return it.end <= at || hasAllChunks
 }
 
-// wait adds dependencies on others. The edge that fired last carries the remaining delay, so a
-// replay waits as long as recorded once all have fired.
+// wait makes an item depend on others. An edge "fires" when the other item reaches the event that is waited for. The
+// edge that fired last gets the time from then to the item's start as its delay, so a replay keeps that reaction time.
 func (it *item) wait(inferred bool, others ...*item) {
 	first := len(it.after)
 	latest, at := -1, math.Inf(-1)
@@ -141,7 +141,7 @@ func (it *item) wait(inferred bool, others ...*item) {
 	}
 }
 
-// source returns it if it is a call, or else the call behind it, or nil.
+// source returns the item itself if it is a call, or else the first call that its first edges lead back to, or nil.
 func (it *item) source() *item {
 	for it.call == nil {
 		if len(it.after) == 0 {
@@ -152,7 +152,7 @@ func (it *item) source() *item {
 	return it
 }
 
-// dependsOn reports whether it depends on o, directly or not. seen caches the items that do not.
+// dependsOn reports whether an item depends on o, directly or not. seen caches the items that do not.
 func (it *item) dependsOn(o *item, seen map[*item]bool) bool {
 	for _, l := range it.after {
 		mayLeadThere := l.from.start >= o.start && !seen[l.from] // an item cannot wait for one that starts later

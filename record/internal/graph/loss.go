@@ -10,16 +10,16 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// account counts a call that was answered, but is not in the trace or lacks its ids. If the lookup of its ids is still
-// readable in the journal, it also lists that in Waiting.
+// account counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
+// still holds a readable lookup for those ids, account also lists the lookup in Waiting.
 func (b *builder) account(it *item) {
 	r := b.recording
 	c := it.call
 	why := b.out[it]
 	switch {
-	case why == "" && b.unsettled[c.Seq]:
+	case why == "" && b.unsettled[c.Seq]: // in the trace, but its lookup was put off and never made
 		r.Unsettled++
-	case why == outLengths && b.lookedUp && b.hasResponse(c):
+	case why == outLengths && b.lookedUp && b.hasResponse(c): // no lookup gave its lengths, but a player can serve it
 		r.PlayOnly++
 	case why == journal.Damaged, why == outBatched, why == outLengths, why == outNothing && b.unsettled[c.Seq]:
 		r.Dropped[why]++
@@ -30,6 +30,7 @@ func (b *builder) account(it *item) {
 	default:
 		return
 	}
+	// An encrypted lookup cannot be read any more, because only the running recorder had its key.
 	if w := b.parked[c.Seq]; w != nil && !w.Encrypted && why != journal.Damaged {
 		r.Waiting = append(r.Waiting, w)
 	}

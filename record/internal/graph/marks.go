@@ -10,6 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+// A mark is an event that the agent reports to the recorder: the start or end of a tool run, the identity of an
+// upcoming call (invocation), the start of a sub-agent (spawn), or a wait for others (join). Marks and headers refer to
+// items by name, and what they state wins over all inference. To place an item is to fix its family and its
+// dependencies.
+
 // marks turns the agent's tool marks into items and indexes the other marks for their calls.
 func (b *builder) marks() {
 	for i := range b.journal.Entries {
@@ -44,7 +49,7 @@ func (b *builder) toolStart(m *journal.Mark) {
 	it.order, b.tools = len(b.tools), append(b.tools, it)
 }
 
-// toolEnd ends the latest open run with that name. An agent's clock may go backwards.
+// toolEnd ends the latest unfinished run with the mark's name. An end before the start counts as no time.
 func (b *builder) toolEnd(m *journal.Mark) {
 	for _, it := range slices.Backward(b.names[m.Tool]) {
 		if it.endMark == nil {
@@ -63,7 +68,8 @@ func (b *builder) note(format string, args ...any) {
 	}
 }
 
-// stated adds the dependencies that the agent named, and reports whether it named any.
+// stated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name, and
+// reports whether any of them were found.
 func (b *builder) stated(it *item) bool {
 	b.placeTools(it.start)
 	names := b.who(it).After
@@ -101,7 +107,8 @@ func (b *builder) resolve(it *item, names []string) (others []*item) {
 	return others
 }
 
-// named returns the latest item with that name that started no later than it, preferring its family.
+// named returns the latest placed item with a name that started no later than the item being placed. An item of the
+// same family is preferred.
 func (b *builder) named(it *item, name string) (found *item) {
 	for _, o := range b.names[name] {
 		if o == it || o.start > it.start || o.family == nil {
@@ -114,7 +121,7 @@ func (b *builder) named(it *item, name string) (found *item) {
 	return found
 }
 
-// lastOf returns a session's last item that had ended when it started.
+// lastOf returns a session's last item that had ended when the item being placed started.
 func (b *builder) lastOf(it *item, session string) (found *item) {
 	fam := b.families.bySession[session]
 	if fam == nil {

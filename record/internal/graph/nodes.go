@@ -116,7 +116,7 @@ func (r *Recording) describeCall(n *trace.Node, it *item) {
 		d.Images = max(0, c.Images)
 		d.ImageTokens = c.ImageTokens
 		if it.ids != nil {
-			d.ImageTokens = cmp.Or(c.ImageTokens, it.ids.Placeholders)
+			d.ImageTokens = cmp.Or(c.ImageTokens, it.ids.Placeholders) // without a reported count, use the placeholder ids
 		}
 		d.ImageTokens = min(max(0, d.ImageTokens), n.InputTokens)
 	}
@@ -131,7 +131,7 @@ func (r *Recording) describeCall(n *trace.Node, it *item) {
 		d.Recorded.EndMs = math.NaN()
 	}
 	d.Recorded.CachedTokens = min(max(c.Cached, 0), n.InputTokens)
-	d.Recorded.CacheMiss = c.Cached == 0
+	d.Recorded.CacheMiss = c.Cached == 0 // Cached is -1 if the server reported nothing
 	if c.Choices > 1 {
 		d.Recorded.AllOutputTokens = max(c.Output, 0)
 	}

@@ -33,8 +33,8 @@ func preambleOf(it *item) preamble {
 	return preamble{it.call.Model, t.System.Digest, t.Offered.Digest}
 }
 
-// inherit gives a call the system prompt and the tools that it leaves to the server. Anthropic's threads keep
-// them, whereas OpenAI's stored responses do not.
+// inherit gives a call that continues a conversation on the server the system prompt and the tools of the previous
+// call, unless it sends its own. Anthropic's threads keep both, whereas OpenAI's stored responses do not.
 func (it *item) inherit() {
 	if it.matchedBy != Response || wire.API(it.call.API) != wire.Messages {
 		return
@@ -43,23 +43,25 @@ func (it *item) inherit() {
 	it.held = &preamble{own.model, cmp.Or(own.system, before.system), cmp.Or(own.tools, before.tools)}
 }
 
-// opening is a prompt that extends no call, described by block ids. These show what it shares with other sessions
-// although the recording has no token ids.
+// opening describes a prompt by block ids, which show what the prompt shares with others although the recording has no
+// token ids. A prompt with an opening extends no call in the trace.
 //
-// Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier one and
-// keeps some of its tokens. Between tasks, prompts have equal block ids, which the prefix cache takes for equal blocks.
+// Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier call and
+// keeps some of its tokens (item.extends and item.keep). Between tasks, prompts have equal block ids, which the prefix
+// cache takes for equal blocks. A prompt can use only one way, and only the first can reuse an earlier call's output.
 type opening struct {
 	tokens int32
 	runs   []blockRun
 }
 
-// blockRun gives the blocks up to a position ids that depend only on scope and their position.
+// blockRun is a range of a prompt's blocks, from the end of the previous run up to block end. Each block's id is a hash
+// of scope and the block's position, so prompts share the blocks in which their scopes are equal.
 type blockRun struct {
 	end   int32
 	scope uint64
 }
 
-// head returns the runs of the blocks within the first tokens.
+// head returns the runs that cover the whole blocks in a prefix of so many tokens.
 func (p *opening) head(tokens int32) []blockRun {
 	var runs []blockRun
 	for _, r := range p.runs {
@@ -68,7 +70,7 @@ func (p *opening) head(tokens int32) []blockRun {
 	return runs
 }
 
-// extendRuns appends a run if it reaches further than the others.
+// extendRuns appends a run that ends at the last whole block within tokens, unless the runs already reach that far.
 func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	end := tokens / blockSize
 	if end <= 0 || len(runs) > 0 && end <= runs[len(runs)-1].end {
@@ -77,7 +79,7 @@ func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	return append(runs, blockRun{end, scope})
 }
 
-// blocks returns the prompt of the node with this id.
+// blocks returns the prompt of the node with this id. The tokens after the last whole block are shared with no prompt.
 func (p *opening) blocks(id string) *token.Seq {
 	ids := make([]uint64, 0, p.tokens/blockSize)
 	for _, r := range p.runs {
@@ -98,14 +100,14 @@ const maxOpening = 1 << 24
 
 // openings remembers the prompts with which later ones may share a prefix.
 type openings struct {
-	earlier        map[*family]prefixIndex // for each task, and under nil for all
-	preambleTokens map[preamble]int32      // as estimated in its first prompt
+	earlier        map[*family]prefixIndex // the prompts of each task, and under nil those of all tasks
+	preambleTokens map[preamble]int32      // each preamble's length, as estimated in the first prompt that has it
 	blocks         bool                    // prompts may get block ids, since none has token ids
 	shared         bool                    // some prompt has a preamble or shares a block
 }
 
-// sharePrefixes lets each prompt without token ids share what its text shares with an earlier one. Within a task it
-// extends that call. Other tasks can share only through block ids.
+// sharePrefixes estimates from the texts which prefix each prompt without token ids shares with an earlier prompt. A
+// prompt can extend an earlier call of its own task. Prompts of different tasks can share only through block ids.
 func (b *builder) sharePrefixes() {
 	if !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt != hasIDs }) {
 		return
@@ -113,6 +115,7 @@ func (b *builder) sharePrefixes() {
 	all := openings{earlier: map[*family]prefixIndex{}, preambleTokens: map[preamble]int32{}}
 	all.blocks = !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt == hasIDs })
 	for _, it := range b.calls {
+		// A request that continues a conversation on the server has only the new part of its prompt.
 		isWhole := it.call.Talk != nil && it.call.Who.Previous == "" && it.matchedBy != Response
 		if isWhole && it.inputTokens >= blockSize && it.inputTokens <= maxOpening {
 			all.add(it, b.content)
@@ -129,8 +132,8 @@ func (b *builder) sharePrefixes() {
 	}
 }
 
-// add finds what a prompt shares, and remembers it for later ones. Tokens that the server reported as cached count as
-// shared, unless they come from before the recording, as a hit on all of a new preamble does.
+// add finds what a prompt shares, and remembers the prompt for later ones. Tokens that the server reported as cached
+// count as shared, unless they were cached before the recording began, as when a hit covers a whole new preamble.
 func (s *openings) add(it *item, texts *content) {
 	m := s.longest(it, texts)
 	key := preambleOf(it)
@@ -142,9 +145,9 @@ func (s *openings) add(it *item, texts *content) {
 	// The match is estimated from bytes, so correct it by the server's count of cached tokens.
 	switch cached := min(it.call.Cached, it.inputTokens); {
 	case m.with == nil:
-	case known && (m.messages > 0 || !texts.hitsOwnHistory(it)):
+	case known && (m.messages > 0 || !texts.hitsOwnHistory(it)): // the hit came from the recording: a lower bound
 		m.tokens = max(m.tokens, min(cached, m.with.inputTokens+m.with.outputTokens))
-	case !known && cached >= blockSize && (cached < length || it.call.Talk.Bytes == 0):
+	case !known && cached >= blockSize && (cached < length || it.call.Talk.Bytes == 0): // a hit within a new preamble
 		m.tokens = min(cached, m.with.inputTokens)
 	}
 	switch {
@@ -157,15 +160,17 @@ func (s *openings) add(it *item, texts *content) {
 	}
 }
 
-// share lets a prompt start with the tokens of a match, unless it keeps more of its own conversation.
+// share lets a prompt start with the tokens of a match, unless the prompt keeps more tokens of its own conversation.
 func (s *openings) share(it *item, m match) {
 	switch {
 	case m.with == nil || m.tokens < it.keep:
+	// Within a task, extend the match. A new conversation that shares no whole message prefers block ids.
 	case m.with.family == it.family && (m.messages > 0 || it.keep > 0 || !s.blocks):
 		it.extends, it.keep = m.with, m.tokens
 	case s.blocks:
 		tokens := min(m.tokens, m.with.inputTokens)
-		// Stop at the blocks that exist if further ones would gain no more reuse than they cost.
+		// Block ids beyond reach cost the other conversation some reuse of its outputs. Stop at reach unless this
+		// prompt gains more than that cost and one block.
 		if reach, cost := m.with.blocksReach(tokens); tokens-max(reach, it.keep) <= cost+blockSize {
 			tokens = reach
 		}
@@ -175,7 +180,7 @@ func (s *openings) share(it *item, m match) {
 	}
 }
 
-// inherited returns the tokens that a prompt without block ids keeps of an earlier prompt.
+// inherited returns how many tokens a prompt without block ids keeps of the prompt, not the output, that it extends.
 func (it *item) inherited() int32 {
 	if it.opening != nil || it.extends == nil {
 		return 0
@@ -183,8 +188,10 @@ func (it *item) inherited() int32 {
 	return min(it.keep, it.extends.inputTokens)
 }
 
-// blocksReach returns how many of the first tokens of a prompt have block ids. To give the others some, the calls of
-// its conversation must cease to extend one another. cost counts the output tokens that they then no longer reuse.
+// blocksReach says what it takes to give block ids to the first tokens of a prompt. The first reach tokens come from
+// the prompt at the start of its chain of extensions, and are free. For the others, the later calls of that chain must
+// have block ids and so cease to extend one another. cost counts the output tokens that those calls could then not
+// reuse.
 func (it *item) blocksReach(tokens int32) (reach, cost int32) {
 	for reach = tokens; it.inherited() > 0; it = it.extends {
 		if it.inherited() < reach {
@@ -195,10 +202,11 @@ func (it *item) blocksReach(tokens int32) (reach, cost int32) {
 	return reach, cost
 }
 
-// blocksOf returns the blocks of the first tokens of a prompt, and gives block ids to the prompts that they come from.
+// blocksOf returns the blocks of a prompt's first tokens. The prompts in which those tokens first appeared get block
+// ids too, if they have none yet, because a block is shared only if both sides have its id.
 func (s *openings) blocksOf(it *item, tokens int32) []blockRun {
 	switch {
-	case tokens < blockSize || it.inputTokens > maxOpening: // it is nil only for 0 tokens
+	case tokens < blockSize || it.inputTokens > maxOpening: // the item is nil only for 0 tokens
 		return nil
 	case tokens <= it.inherited():
 		return s.blocksOf(it.extends, tokens)
@@ -208,7 +216,8 @@ func (s *openings) blocksOf(it *item, tokens int32) []blockRun {
 	return it.opening.head(tokens)
 }
 
-// open gives a prompt block ids: first those that it shares, and then its own.
+// open gives a prompt block ids: first the shared ones, and then ids of its own, from a scope that is unique to the
+// call.
 func (s *openings) open(it *item, shared []blockRun) {
 	s.shared = s.shared || len(shared) > 0
 	own := it.call.Body
@@ -220,8 +229,8 @@ func (s *openings) open(it *item, shared []blockRun) {
 	it.opening = &opening{tokens: it.inputTokens, runs: extendRuns(shared, it.inputTokens, tasks.BlockID(own, uint64(it.call.Seq)))}
 }
 
-// preambleScope identifies a call's preamble by its text, so that other recordings share it too. A redacted
-// recording has only its own digests.
+// preambleScope returns the scope for the blocks of a call's preamble. It hashes the text, so that other recordings get
+// the same block ids. A redacted recording has no text, and uses its digests, which match in no other recording.
 func (c *content) preambleScope(it *item) uint64 {
 	key := preambleOf(it)
 	system, tools := c.shared(key.system), c.shared(key.tools)

@@ -13,19 +13,20 @@ type toolCall struct {
 	id string
 }
 
-// delegation is an argument of a tool call that some conversation has as a prompt.
+// delegation is a tool call that may have started a sub-agent, because one of its arguments is the prompt of some
+// conversation in the recording. Arguments (Words) and prompts are compared by their digests.
 type delegation struct {
-	by    *item
+	by    *item   // the model call whose response has the tool call
 	tool  string  // id of the tool call
-	ms    float64 // when the call was complete
+	ms    float64 // when the tool call was complete in that response
 	dueMs float64 // when its result was sent to the model; +Inf if never
-	taken bool    // a sub-agent runs it
+	taken bool    // a sub-agent has been matched to it
 }
 
 // origin holds the calls whose output starts a conversation.
 type origin struct {
 	calls []*item
-	asked *delegation // set if it is a sub-agent, which may start while its parent's response is still streaming
+	asked *delegation // set for a sub-agent, which may start while its parent's response is still streaming
 }
 
 const (
@@ -36,8 +37,9 @@ const (
 	maxAlike = 1 << 10
 )
 
-// origin returns what a conversation's first call starts from. It decides once, because a tool call
-// starts only one sub-agent.
+// origin returns what a conversation's first call starts from: the tool call that has its prompt as an argument, and
+// the calls whose answers its messages quote. The result is cached, because a second search would take a second tool
+// call.
 func (b *builder) origin(it *item) *origin {
 	if it.origin != nil {
 		return it.origin
@@ -54,14 +56,15 @@ func (b *builder) origin(it *item) *origin {
 		from.calls = append(from.calls, from.asked.by)
 	}
 	for _, q := range it.call.Talk.Quotes {
-		if q.Result != "" || q.Arg != "" {
+		if q.Result != "" || q.Arg != "" { // only quotes of an answer outside tool results count
 			continue
 		}
 		fits := func(o *item) bool {
 			return o.end <= it.start && (home == nil || o.family == home) && !slices.Contains(from.calls, o)
 		}
 		o := b.quoted(q, func(o *item) bool { return o.open && fits(o) })
-		// A response for which something waits already counts only if the quote is new and has no source yet.
+		// Calls for which nothing waits yet (open) come first. Any other call counts only if no earlier request had the
+		// quoting message (Again), and no call with that answer has been found already.
 		saidIt := func(c *item) bool { return c.said() == b.bySeq[q.Of].said() }
 		if o == nil && !q.Again && !slices.ContainsFunc(from.calls, saidIt) {
 			o = b.quoted(q, fits)
@@ -84,7 +87,8 @@ func (f *families) named(who journal.Who) *family {
 	return f.bySession[who.Parent]
 }
 
-// quoted returns the latest placed call that gave a quoted response and fits, or nil.
+// quoted returns the latest placed call that gave the quoted response and that fits accepts, or nil. A quote names one
+// call, but any call with an equal response may be its real source.
 func (b *builder) quoted(q journal.Quote, fits func(*item) bool) *item {
 	o := b.bySeq[q.Of]
 	if o == nil {
@@ -119,8 +123,9 @@ func (b *builder) offer(it *item) {
 	}
 }
 
-// delegation finds the tool call that has a call's prompt as an argument, and takes it. Each open tool
-// call takes one sub-agent. One that still runs takes another only if a header names its session as the parent.
+// delegation finds the tool call that has a call's prompt as an argument, and marks it as taken. A tool call normally
+// starts one sub-agent. A taken one that has no result yet can start another only if a header names its session as the
+// new call's parent. Among several tool calls, those of the named parent are preferred.
 func (b *builder) delegation(it *item, fits func(by *item) bool) *delegation {
 	var free, running []*delegation
 	parent := b.who(it).Parent
@@ -153,7 +158,7 @@ func (b *builder) delegation(it *item, fits func(by *item) bool) *delegation {
 	return d
 }
 
-// quotedArgument returns the tool call that an older journal names for a prompt, or nil.
+// quotedArgument returns the tool call that a prompt repeats, or nil. Only older journals state that, in Quote.Arg.
 func (b *builder) quotedArgument(it *item, fits func(by *item) bool) *delegation {
 	for _, q := range it.call.Talk.Quotes {
 		if o := b.bySeq[q.Of]; q.Arg != "" && o != nil && o.placed > 0 && o.start < it.start && fits(o) {

@@ -17,16 +17,17 @@ const (
 	preambleParts = 3 // the number of parts before the first message
 )
 
-// pieceBytes is the length of the pieces in which the text of a part is indexed. They take about one block.
+// pieceBytes is the length of the pieces in which the text of a part is indexed: about one block of 16 tokens.
 const pieceBytes = 64
 
-// prefixIndex finds the earlier prompt that has the longest common beginning with a new one. It maps the chained hash
-// of a beginning to a recent prompt that has it. A prompt is entered only to one step beyond what it shares, so text
-// that occurs once takes no memory. The hashes are never written to a file.
+// prefixIndex finds the earlier prompt that has the longest common prefix with a new one. A prompt is a list of keys,
+// each of which is a chained hash of everything up to that point, and the index maps a key to a recent prompt that has
+// it. A prompt is entered only to one key beyond what it shares, so text that occurs once takes no memory. The hashes
+// are never written to a file.
 type prefixIndex map[uint64]*item
 
-// enter adds a prompt with the keys of its beginnings. It returns the earlier prompt that has most of them, or nil,
-// their number, and whether that prompt has further keys.
+// enter adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
+// the number of those keys, and whether the earlier prompt has further keys after them.
 func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, common int, goesOn bool) {
 	own := keysOf(it)
 	known := len(own)
@@ -36,7 +37,7 @@ func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, c
 	if known > 0 {
 		with = x[own[known-1]]
 		theirs := keysOf(with)
-		common = max(known, lists.Common(own, theirs))
+		common = max(known, lists.Common(own, theirs)) // the two may agree beyond the keys that were entered
 		goesOn = common < len(theirs)
 		if goesOn {
 			// Index the earlier prompt one key past the fork, so that a third prompt can tell the two apart.
@@ -49,21 +50,21 @@ func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, c
 	return with, common, goesOn
 }
 
-// longest adds a prompt, and returns the earlier one with the longest common beginning and their equal parts. It
-// compares the digests of whole parts first, and then the text of the first part that no earlier prompt has.
+// longest adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their equal
+// parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt has.
 func (x prefixIndex) longest(it *item, texts *content) (with *item, parts int) {
 	with, parts, goesOn := x.enter(it, partKeys)
-	if parts < systemPart {
+	if parts < systemPart { // the model or the tools differ, so no text is compared
 		return with, parts
 	}
 	own := partKeys(it)
-	fork := tasks.BlockID(own[parts-1], pieceBytes) // the key of the next part before its first piece
+	fork := tasks.BlockID(own[parts-1], pieceBytes) // this key means that some prompt goes on after the equal parts
 	if goesOn {
 		x[fork] = cmp.Or(x[fork], with)
 	}
 	switch {
 	case parts == len(own):
-	case x[fork] == nil: // as with the next turn of a conversation, no text is read
+	case x[fork] == nil: // no other prompt goes on from here, as with a conversation's next turn, so no text is read
 		x[fork] = it
 	default:
 		with, _, _ = x.enter(it, func(o *item) []uint64 {
@@ -73,7 +74,7 @@ func (x prefixIndex) longest(it *item, texts *content) (with *item, parts int) {
 	return with, parts
 }
 
-// partKeys returns a key for each run of leading parts.
+// partKeys returns a prompt's keys by parts: key i is a hash of parts 0 to i.
 func partKeys(it *item) []uint64 {
 	p := preambleOf(it)
 	model := token.Identity(p.model)
@@ -85,7 +86,7 @@ func partKeys(it *item) []uint64 {
 	return keys
 }
 
-// pieceKeys returns a first key, and one for each run of leading pieces of a text.
+// pieceKeys returns first, followed by a chained hash for each whole piece of a text.
 func pieceKeys(first uint64, text []byte) []uint64 {
 	keys := []uint64{first}
 	for ; len(text) >= pieceBytes; text = text[pieceBytes:] {

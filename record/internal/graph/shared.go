@@ -7,7 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// match is what a prompt has in common with an earlier one.
+// match is what a prompt has in common with an earlier one. Without token ids, the common prefix is measured in bytes,
+// and gets the same share of the prompt's tokens. Prompts are compared by parts: the model, the tools and the system
+// prompt, which together are the preamble, and then each message.
 type match struct {
 	with     *item // the earlier call; nil if nothing is shared
 	messages int   // the number of equal leading messages
@@ -23,12 +25,12 @@ func runsOf(it *item) []uint64 {
 	return []uint64{it.call.Body}
 }
 
-// longest indexes a prompt, and returns the earlier one with which it has the longest common beginning. Its own task
-// wins if it is within a block of that, because it can share without block ids.
+// longest indexes a prompt, and returns the earlier prompt with the longest common prefix. A prompt of the same task
+// needs no block ids, so one of another task wins only if it shares over a block more, or alone has the same preamble.
 func (s *openings) longest(it *item, texts *content) (best match) {
 	scopes := []*family{it.family}
 	if s.blocks {
-		scopes = append(scopes, nil)
+		scopes = append(scopes, nil) // nil stands for all tasks
 	}
 	for _, scope := range scopes {
 		if s.earlier[scope] == nil {
@@ -47,12 +49,12 @@ func (s *openings) longest(it *item, texts *content) (best match) {
 	return best
 }
 
-// measure estimates the common prefix of the prompts of it and o, whose first parts are equal: see [partKeys]. It
-// returns no match if the call's own conversation shares as much, since that count is exact.
+// measure estimates the common prefix of a new prompt and o's prompt, which have so many equal leading parts. It
+// returns no match if the new call already keeps about as much of its own previous turn, since that count is exact.
 func (s *openings) measure(it, o *item, parts int, texts *content) match {
 	m := match{with: o, messages: max(0, parts-preambleParts)}
-	var within int32 // tokens of the next part
-	if m.messages > 0 && m.messages == len(runsOf(o)) {
+	var within int32                                    // common tokens in the first part that differs
+	if m.messages > 0 && m.messages == len(runsOf(o)) { // the new prompt starts with all of o's
 		m.tokens = o.inputTokens
 	} else if parts >= systemPart {
 		m.tokens, within = texts.commonTokens(it, o, parts)
@@ -61,7 +63,7 @@ func (s *openings) measure(it, o *item, parts int, texts *content) match {
 		m.tokens = max(m.tokens, s.preambleTokens[preambleOf(it)])
 	}
 	m.tokens = min(m.tokens, it.inputTokens, o.inputTokens)
-	if it.keep > 0 && it.repeated {
+	if it.keep > 0 && it.repeated { // the request repeats all of the previous turn, it.extends
 		further := m.messages - it.extends.call.Talk.Len() - 1 // messages beyond the extended call's request and response
 		if further < 0 || further == 0 && within <= blockSize {
 			return match{}
@@ -70,14 +72,15 @@ func (s *openings) measure(it, o *item, parts int, texts *content) match {
 	return m
 }
 
-// hitsOwnHistory reports whether the cached tokens of a prompt that shares no whole message reach beyond its first
-// one into earlier turns. Its conversation then began before the recording.
+// hitsOwnHistory is for a prompt that shares no whole message with a recorded one. It reports whether the prompt has
+// earlier turns, and the server's cached tokens exceed the preamble and the first message by over a tenth, a margin for
+// the estimate. The conversation then began before the recording.
 func (c *content) hitsOwnHistory(it *item) bool {
 	first := it.tokensIn(it.call.Talk.Preamble + c.endOf(it, 0))
 	return strings.Contains(it.call.Talk.Joined().Roles, "a") && it.call.Cached > first+first/10
 }
 
-// tokensIn estimates the tokens in the first bytes of a call's conversation, from their share of all.
+// tokensIn estimates the tokens in the first bytes of a call's conversation, assuming equal tokens per byte throughout.
 func (it *item) tokensIn(bytes int) int32 {
 	total := it.call.Talk.Bytes
 	if total <= 0 || bytes <= 0 {
@@ -86,26 +89,27 @@ func (it *item) tokensIn(bytes int) int32 {
 	return int32(float64(it.inputTokens) * float64(min(bytes, total)) / float64(total))
 }
 
-// commonTokens estimates the tokens in the common prefix of two prompts whose first parts are equal. within counts
-// those of them that lie in the first differing part, and is 0 in a redacted recording, which has no text.
+// commonTokens estimates the tokens in the common prefix of two prompts with so many equal leading parts. within counts
+// the common tokens in the first differing part, and is 0 in a redacted recording, which has no text.
 func (c *content) commonTokens(it, o *item, parts int) (all, within int32) {
 	t := it.call.Talk
-	own := wire.Weighed(c.part(it, parts), t.ImageBytes)
+	own := wire.Weighed(c.part(it, parts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
 	common := lists.Common(own, wire.Weighed(c.part(o, parts), t.ImageBytes))
 	switch {
 	case parts == systemPart:
 		within = it.tokensIn(min(common, t.Preamble))
 		return within, within
-	case t.Len() == 0:
+	case t.Len() == 0: // a plain text prompt, without messages
 		within = int32(int(it.inputTokens) * common / max(1, len(own)))
 		return within, within
 	}
 	from := c.endOf(it, parts-preambleParts-1)
-	common = max(0, c.endOf(it, parts-preambleParts)-from) * common / max(1, len(own))
+	common = max(0, c.endOf(it, parts-preambleParts)-from) * common / max(1, len(own)) // scale to the recorded size
 	return it.tokensIn(t.Preamble + from + common), it.tokensIn(common)
 }
 
-// holder returns the call whose line in the journal has message i of a conversation, and its index there.
+// holder returns the call whose line in the journal has message i of a conversation, and the message's index there. A
+// line omits its first Keep messages, which are those of the call Base.
 func (c *content) holder(it *item, i int) (*item, int) {
 	for range len(c.bySeq) { // bounded, in case a damaged journal has a cycle
 		t := it.call.Talk

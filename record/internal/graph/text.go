@@ -34,8 +34,8 @@ type text struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// text returns a call's conversation for the trace, or nil. It is relative to the call's
-// predecessor in its task, which may differ from its base in the journal. call is it with its text.
+// text returns a call's conversation for the trace, or nil. The journal stores messages relative to any earlier call,
+// but the trace stores them relative to the call's predecessor in its task. call is it.call with its text loaded.
 func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	t := call.Talk
 	hasText := t != nil && (len(t.Messages) > 0 || t.Prompt != "" || t.Reply != nil)
@@ -84,8 +84,8 @@ func (c *content) changed(now, before journal.Shared) json.RawMessage {
 	return c.shared(now.Digest)
 }
 
-// messages returns the messages of a call from a position on, following its bases in the journal.
-// Missing ones are null. call is it with its text.
+// messages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so they
+// are fetched from the call Base, and so on. Missing messages are null. call is it.call with its text loaded.
 func (c *content) messages(it *item, call *journal.Call, first int) []json.RawMessage {
 	all := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(it.call.Talk.Joined().Chain)))
 	end := len(all)

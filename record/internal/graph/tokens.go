@@ -5,12 +5,16 @@ import (
 	"strings"
 )
 
+// A call's context is its prompt followed by its output. The journal stores a prompt as the first Keep tokens of any
+// earlier call's context, its base, followed by its own ids. A trace does the same with item.extends and item.keep, but
+// may refer only to a call of the same task. This file turns the first form into the second.
+
 // promptState says whether the ids of a call's prompt are known.
 type promptState uint8
 
 const (
 	unchecked promptState = iota
-	noIDs                 // it has none, or its base is missing
+	noIDs                 // the prompt has none, or its base is missing
 	hasIDs
 )
 
@@ -86,8 +90,8 @@ func (it *item) sources() (input, output string) {
 	return input, output
 }
 
-// context reads the positions [from, to) of a call's context into buffer, following its bases. A context is the base's
-// first tokens, the prompt's own ids and the output, and it is filled from its end.
+// context reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with the
+// call's output, then with the prompt's own ids, and then in the same way from the call's base.
 func (it *item) context(buffer []uint32, from, to int32) []uint32 {
 	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
 	for o := it; to > from; o = o.base {
@@ -107,8 +111,8 @@ func (it *item) context(buffer []uint32, from, to int32) []uint32 {
 	return ids
 }
 
-// linkPrefix finds the call in the same task whose tokens the prompt extends. The journal's base
-// may be in another task or not in the trace; it then uses the prefix shared with the predecessor.
+// linkPrefix finds the call in the same task whose tokens a prompt extends. That is the journal's base, unless the base
+// is in another task or not in the trace. Otherwise the prompt keeps what it shares with the call that it follows.
 func (b *builder) linkPrefix(it *item) {
 	if o := it.extends; o != nil && o.family == it.family && o.start < it.start {
 		return
@@ -127,8 +131,8 @@ func (b *builder) linkPrefix(it *item) {
 	}
 }
 
-// followed returns the call whose conversation it continues, or else the latest call of its session
-// that it depends on, looking through tool runs and waits.
+// followed returns the call whose conversation a call continues, or else the latest call of the same session among its
+// dependencies, looking through tool runs and waits.
 func (it *item) followed() (found *item) {
 	if it.continues != nil {
 		return it.continues
@@ -143,9 +147,9 @@ func (it *item) followed() (found *item) {
 	return found
 }
 
-// kept estimates how many of o's tokens a prompt without ids starts with. A request that repeats o's conversation
-// inherits o's prompt, and also o's output if it repeats that verbatim. If the system prompt, the tools or earlier
-// messages have changed, it keeps what the server reports as cached, unless [builder.sharePrefixes] finds more.
+// kept estimates how many of o's tokens a prompt without ids starts with. A request that repeats o's conversation keeps
+// o's prompt, and also o's output if it repeats that verbatim. If the system prompt, the tools or earlier messages have
+// changed, the request keeps what the server reports as cached, unless [builder.sharePrefixes] finds more.
 func kept(it, o *item) int32 {
 	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, it.matchedBy) {
 		return 0
@@ -155,14 +159,15 @@ func kept(it, o *item) int32 {
 	switch {
 	case !it.repeated:
 		tokens = min(tokens, max(it.call.Cached, 0))
-	case it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning(it, o):
+	case it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning(it, o): // o's output is not repeated
 		tokens = o.inputTokens
 	}
 	return min(tokens, it.inputTokens)
 }
 
-// lacksReasoning reports whether a prompt repeats o's answer without the reasoning before it, so that it
-// shares none of o's output.
+// lacksReasoning reports whether a prompt repeats o's answer without the reasoning that came first in o's output, and
+// so shares none of that output. Either the prompt is too short to hold the whole output, or the client sent the answer
+// back without reasoning (Stripped) and the server's cached tokens end within o's prompt.
 func lacksReasoning(it, o *item) bool {
 	now, then := it.call.Talk, o.call.Talk
 	known := now != nil && then != nil
@@ -172,10 +177,10 @@ func lacksReasoning(it, o *item) bool {
 	return reasoned && (isTooShort || isStripped)
 }
 
-// repeats reports whether a request starts with all of o's. Its conversation must be joined.
+// repeats reports whether a request starts with all of o's request. The first request's Talk must be whole (Joined).
 func repeats(it, o *item) bool {
 	now, then := it.call.Talk, o.call.Talk
-	if it.matchedBy == ToolIDs && strings.HasPrefix(now.Roles, "t") { // a span may have only the new messages
+	if it.matchedBy == ToolIDs && strings.HasPrefix(now.Roles, "t") { // OpenTelemetry may give only the new messages
 		return true
 	}
 	if preambleOf(it) != preambleOf(o) {
