@@ -1,7 +1,7 @@
 package journal
 
-// cut returns the entry to write, with only the new part of its conversation. Otherwise a session's
-// size would be quadratic in its length.
+// cut returns the entry to write, without the digests, roles and tool result ids (Answers) of the first Keep messages,
+// which the earlier call Base has. Every turn repeats the history, so a session's size would otherwise be quadratic.
 func (e *Entry) cut() *Entry {
 	if e.Call == nil || e.Call.Talk == nil || e.Call.Talk.Keep == 0 {
 		return e
@@ -15,8 +15,8 @@ func (e *Entry) cut() *Entry {
 	return &Entry{Call: &c}
 }
 
-// link connects a conversation that was cut to its base. If base's line is damaged, only the new
-// messages remain.
+// link connects a conversation that was cut to its base. If the base is missing or too short, as after damage to the
+// journal, only the new messages remain.
 func (t *Talk) link(base *Talk) {
 	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.answers() {
 		t.Base = 0
@@ -51,8 +51,8 @@ func (t *Talk) NewAnswers() []string {
 	return t.Answers[min(max(t.Answered, 0), len(t.Answers)):]
 }
 
-// Joined undoes cut: its result has the digests, roles and answers of the whole conversation. Kept
-// for all calls, they would be quadratic in a session's length.
+// Joined undoes cut: its result has the digests, roles and answers of the whole conversation. The result is not cached,
+// because keeping it for all calls would take memory quadratic in a session's length.
 func (t *Talk) Joined() *Talk {
 	if t == nil || t.base == nil {
 		return t
@@ -74,7 +74,7 @@ func (t *Talk) Joined() *Talk {
 	return &whole
 }
 
-// request returns the part of a conversation that later calls can share.
+// request returns the part of a conversation that later calls build on, for the call's spare copy.
 func (t *Talk) request() *Talk {
 	if t == nil {
 		return nil

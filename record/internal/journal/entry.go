@@ -22,8 +22,8 @@ type Entry struct {
 	Lost   *Lost         `json:"lost,omitempty"`
 	End    *End          `json:"end,omitempty"`
 	Server *trace.Server `json:"server,omitempty"`
-	// Spare repeats the ids and messages of an earlier line. Later calls are stored as
-	// differences to them and must survive damage to that line.
+	// Spare is a backup of the ids and messages of an earlier line. Later calls are stored relative to those, and must
+	// survive damage to that line.
 	Spare *Spare `json:"spare,omitempty"`
 	// Waiting marks a call whose ids are still to be looked up. A later line of ids settles it.
 	Waiting *Waiting `json:"waiting,omitempty"`
@@ -88,7 +88,7 @@ type Waiting struct {
 	Offset   int64  `json:"offset"`
 	Size     int32  `json:"size"`
 	Checksum uint32 `json:"checksum"`
-	// Encrypted is set if the text must not reach the disk. The key ends with the recorder.
+	// Encrypted is set if the text must not be readable on the disk. Only the running recorder has the key.
 	Encrypted bool `json:"encrypted,omitempty"`
 }
 
@@ -141,7 +141,7 @@ type Call struct {
 	Tape  *Tape             `json:"tape,omitempty"`
 	line  span
 
-	hasPriority bool // what an outline keeps of Sampling
+	hasPriority bool // Sampling has a priority; the index keeps this and drops Sampling
 }
 
 // Who is a call's identity as stated by the client.
@@ -179,7 +179,7 @@ type IDs struct {
 	// Placeholders counts the tokens of the prompt that stand for images.
 	Placeholders int32 `json:"placeholders,omitempty"`
 
-	own, output packed // in an outline, instead of Own and Output
+	own, output packed // their places in the file, which the index keeps instead of Own and Output
 }
 
 // Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
@@ -192,20 +192,21 @@ type Talk struct {
 	// (system, user, assistant, tool result).
 	Chain []uint64 `json:"chain,omitempty"`
 	Roles string   `json:"roles,omitempty"`
-	// Asked is the digest of all messages without the model, which a fallback repeats. It is 0 in older journals.
+	// Asked is the digest of all messages without the model, to recognize a retry on another model. It is 0 in older
+	// journals.
 	Asked uint64 `json:"asked,omitempty"`
 	// Next is the digest of the conversation with the response appended.
 	Next    uint64     `json:"next,omitempty"`
-	Answers []string   `json:"answers,omitempty"` // ids of the tool calls whose results are in it
+	Answers []string   `json:"answers,omitempty"` // ids of the tool calls whose results the request has
 	Tools   []ToolCall `json:"tools,omitempty"`   // tool calls in the response
-	Quotes  []Quote    `json:"quotes,omitempty"`  // output that it repeats from other conversations
-	// Parts is like Quotes, for responses of which it repeats only the result.
+	Quotes  []Quote    `json:"quotes,omitempty"`  // earlier responses that the request repeats
+	// Parts is like Quotes, but the request repeats only a response's result, such as the text after "Final Answer:".
 	Parts []Quote `json:"parts,omitempty"`
-	// Prompts holds the digests of the user's texts after the last assistant message. One that equals
-	// a tool call's word shows a sub-agent.
+	// Prompts holds the digests of the user's texts after the last assistant message. If one equals an argument of
+	// another call's tool call (ToolCall.Words), this conversation may be a sub-agent of that call.
 	Prompts []uint64 `json:"prompts,omitempty"`
-	// Bytes is the size of the whole conversation, and Preamble that of System and Offered in it. Ends has the size
-	// of all messages up to each one from index Keep on. In all of them, an image counts as ImageBytes.
+	// Bytes is the size of the whole conversation, and Preamble the part that System and Offered take. Ends has the
+	// running total of the messages' sizes, from message Keep on. In all three, an image counts as ImageBytes.
 	Bytes      int   `json:"bytes,omitempty"`
 	Preamble   int   `json:"preamble,omitempty"`
 	Ends       []int `json:"ends,omitempty"`
@@ -214,8 +215,8 @@ type Talk struct {
 	// same digest of the response, or 0 if that is empty.
 	Said   []uint64 `json:"said,omitempty"`
 	Answer uint64   `json:"answer,omitempty"`
-	// Reasoned is set if the response has reasoning, shown or hidden. Stripped is set if the request's
-	// last assistant message has none.
+	// Reasoned is set if the response has reasoning, shown or hidden. Stripped is set if the request's last assistant
+	// message has no reasoning.
 	Reasoned bool `json:"reasoned,omitempty"`
 	Stripped bool `json:"stripped,omitempty"`
 	// The first Keep messages come from call Base and include Answered tool results. If Cut is set,
@@ -230,7 +231,7 @@ type Talk struct {
 	Reply    json.RawMessage   `json:"reply,omitempty"`
 	// Copied is set while recording if the response also appears in its own prompt.
 	Copied bool `json:"-"`
-	// Result is, while recording, the part of the response that may be passed on in its place.
+	// Result is, while recording, the part of the response that a framework may pass on in place of the whole.
 	Result string `json:"-"`
 	base   *Talk  // the conversation that has the omitted messages, once the journal is read
 }
@@ -242,9 +243,9 @@ type Shared struct {
 	Text   json.RawMessage `json:"text,omitempty"`
 }
 
-// Quote records that a new message repeats the response of call Of, or an equal one: in the result of
-// tool call Result, or in other text. In older journals, it may instead repeat an argument of Of's tool
-// call Arg.
+// Quote records that a message repeats the response of the call with seq Of, or an equal response. Result is the id of
+// the tool call in whose result the quote stands, or "" for other text. Only older journals set Arg: the message then
+// repeats an argument of the tool call with that id in Of's response.
 type Quote struct {
 	Of     int64  `json:"of"`
 	Arg    string `json:"arg,omitempty"`

@@ -12,9 +12,9 @@ import (
 	"slices"
 )
 
-// Loader reads what the outlines of a [Journal] omit. Entries that exist only in memory are whole
-// already. After an error it returns outlines and zeros, and Err reports the first error. Each
-// goroutine needs its own Loader.
+// Loader reads what a [Journal] leaves on the disk. The journal's entries are outlines, which lack token ids and text,
+// except for entries that exist only in memory. After an error a Loader returns outlines and zeros, and Err reports the
+// first error. Each goroutine needs its own Loader.
 type Loader struct {
 	file      io.ReaderAt
 	decoder   decoder
@@ -74,8 +74,8 @@ func (l *Loader) Whole(c *Call) (whole *Call, tape json.RawMessage) {
 	return whole, validUTF8(b.tape.text)
 }
 
-// call reads the line of an outline again, and returns the whole call with its bulk apart. It returns c itself if that
-// was never in a file, or if the line has changed.
+// call reads the line of an outline again. It returns the decoded call and, still undecoded, the line's large members.
+// It returns c itself if c was never in a file, or if the line has changed.
 func (l *Loader) call(c *Call) (*Call, bulk) {
 	if c.line.size == 0 {
 		return c, bulk{}
@@ -116,14 +116,14 @@ func (i *IDs) Lengths() (own, output int32) {
 	return i.own.tokens + int32(len(i.Own)/4), i.output.tokens + int32(len(i.Output)/4)
 }
 
-// Own fills dst with a prompt's own ids from a position on. They must exist.
+// Own fills dst with a prompt's own ids, those after the Keep tokens of its base, from a position on. They must exist.
 func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.own, from) }
 
 // Output is like [Loader.Own] for the output.
 func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.output, from) }
 
-// unpack fills dst with ids from position from on. They are in the journal at p, or else in memory, in ids. Only the
-// part of the base64 text that covers them is read.
+// unpack fills dst with token ids from position from on. The ids are in the file at p, or, if p is empty, in the slice
+// ids. Only the part of the base64 text that covers the wanted ids is read.
 func (l *Loader) unpack(dst []uint32, ids []byte, p packed, from int) {
 	if len(dst) == 0 {
 		return

@@ -11,7 +11,8 @@ import (
 )
 
 // An outline is an entry without the parts that grow with a call's size: ids, text, tape and chunk times. It keeps
-// their places in the file, so a journal's index takes memory by its number of calls. A [Loader] reads the rest.
+// their places in the file, so the memory of a journal's index grows only with the number of calls. A [Loader] reads
+// the rest.
 
 // span is a range of the journal's bytes. It is zero for an entry that exists only in memory.
 type span struct {
@@ -31,8 +32,9 @@ type decoder struct{ rest []byte }
 // masked is the shortest text that hides a secret.
 var masked = bytes.Repeat([]byte("*"), minSecretLen)
 
-// wellFormed checks a line whose checksum does not vouch for its syntax: one that has none, as in
-// older journals, or one in which a secret was masked. A line with a bad checksum has two members.
+// wellFormed reports whether a line is valid JSON. A matching checksum (verified) normally vouches for that, unless a
+// secret was masked, which may have broken the syntax. A line of an older journal has no checksum and one member. An
+// unverified line with two members has a checksum that does not match.
 func wellFormed(line []byte, verified bool) bool {
 	if verified && !bytes.Contains(line, masked) {
 		return bytes.HasSuffix(line, []byte(`"}`)) // the checksum does not cover its own end
@@ -114,7 +116,8 @@ func locate(ids located, lineAt int64) packed {
 	return packed{at: lineAt + int64(ids.at+len(`"`)), size: int32(len(text)), tokens: int32(size / 4)}
 }
 
-// outline drops a conversation's text. A shared text that the line has becomes empty, but not nil.
+// outline drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that
+// this line is the one that stores the text.
 func (t *Talk) outline() {
 	if t == nil {
 		return

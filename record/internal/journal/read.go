@@ -122,7 +122,7 @@ func (j *reader) add(e Entry) {
 	j.Entries = append(j.Entries, e)
 }
 
-// restore uses a spare copy if its original is missing.
+// restore puts a spare, the backup of a call's ids and messages, in the place of the original line if that is missing.
 func (j *reader) restore(s *Spare) {
 	if j.calls[s.Of] == nil {
 		c := s.call()
@@ -136,9 +136,9 @@ func (j *reader) restore(s *Spare) {
 	}
 }
 
-// link connects the conversations to those that they build on.
+// link connects each conversation that was stored without its first messages (Cut) to the call that has them.
 func (j *reader) link() {
-	open := map[*Talk]bool{} // being linked; they would close a cycle
+	open := map[*Talk]bool{} // those being linked, to break cycles in a damaged journal
 	var link func(c *Call) *Talk
 	link = func(c *Call) *Talk {
 		if c == nil || c.Talk == nil || open[c.Talk] {

@@ -86,8 +86,8 @@ func (s secrets) in(text []byte) bool {
 	})
 }
 
-// onTape reports whether a call's response contains a secret. It cannot be masked on the tape,
-// since it may span several chunks.
+// onTape reports whether a call's response contains a secret. A secret cannot be masked on the tape, the response's
+// copy in chunks, since it may span several chunks. The caller drops the tape instead.
 func (s secrets) onTape(c *Call) bool {
 	if len(s) == 0 || c == nil || c.Tape == nil {
 		return false

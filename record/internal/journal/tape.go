@@ -34,7 +34,7 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	if !utf8.Valid(piece) {
 		piece = bytes.ToValidUTF8(piece, []byte("\ufffd"))
 	}
-	// Find the start and the end that it shares with the last piece, and cut both at whole characters.
+	// Find the prefix and the suffix that this piece shares with the last one, and cut both at whole characters.
 	head := 0
 	tail := 0
 	both := min(len(piece), len(t.last))

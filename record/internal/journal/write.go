@@ -13,9 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 )
 
-// Writer appends entries to a journal and keeps blobs in a second file. When the disk is
-// full it drops what does not fit and counts it in the second line, whose space is
-// reserved. It is safe for concurrent use.
+// Writer appends entries to a journal and keeps blobs in a second file. When the disk is full, it drops what does not
+// fit, and counts the losses in the journal's second line, whose space is reserved. It is safe for concurrent use.
 type Writer struct {
 	mu           sync.Mutex
 	lines, blobs *linelog.File
@@ -128,8 +127,8 @@ func (w *Writer) Append(e *Entry) bool {
 	return err == nil
 }
 
-// encode returns an entry's line and its spare copy, if it needs one. It encodes without the lock,
-// so that a large entry does not block other calls.
+// encode returns an entry's line and, if later calls may be stored relative to the entry, a spare line as its backup.
+// It encodes without the lock, so that a large entry does not block other calls.
 func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 	w.mu.Lock()
 	hidden := slices.Clone(w.secrets)

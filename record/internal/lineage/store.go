@@ -12,9 +12,10 @@ type Spill interface {
 	io.WriterAt
 }
 
-// store holds the tokens of runs: the latest in memory, and the others in a file.
+// store holds the tokens of the tree's runs: those most recently added or read back in memory, and the others in a
+// file.
 type store struct {
-	limit, held int    // tokens in memory
+	limit, held int    // the most tokens to keep in memory, and their current number
 	resident    []*run // oldest first
 	spill       Spill
 	size        int64 // bytes in spill
@@ -45,7 +46,7 @@ func (s *store) tokens(r *run) []uint32 {
 	return tokens
 }
 
-// admit keeps a run's tokens in memory, in place of the oldest.
+// admit keeps a run's tokens in memory, and evicts the oldest runs to make room.
 func (s *store) admit(r *run, tokens []uint32) {
 	for len(s.resident) > 0 && s.held+r.length > s.limit {
 		s.evict(s.resident[0])

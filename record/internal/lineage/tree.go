@@ -1,6 +1,7 @@
 package lineage
 
-// Tree is a radix tree of call contexts. It is not safe for concurrent use.
+// Tree is a radix tree of call contexts, each of which is a prompt followed by its output. A run of tokens is never
+// split: a context that diverges inside a run starts a branch at that position. A Tree is not safe for concurrent use.
 type Tree struct {
 	branches map[branch]*run
 	ends     map[int64]position // end of each call's context
@@ -20,7 +21,7 @@ type run struct {
 // zero value is the root.
 type position struct {
 	in *run
-	at int
+	at int // the number of tokens from the root
 }
 
 // branch identifies a run by its starting position and first token.

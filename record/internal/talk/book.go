@@ -17,7 +17,7 @@ type Book struct {
 	talks    map[uint64]prefix // by prefix digest
 	shared   map[uint64]bool   // digests of texts that the journal has
 	outputs  outputIndex
-	results  outputIndex // the parts of responses that may be passed on in their place
+	results  outputIndex // the results within responses, which a framework may pass on alone
 }
 
 // comparedAnswers is how many of a request's assistant messages are matched to earlier responses.
@@ -26,7 +26,7 @@ const comparedAnswers = 8
 // maxWords limits the digests of a request's prompts, and of a tool call's arguments.
 const maxWords = 256
 
-// prefix is the first messages of a call.
+// prefix stands for the first messages of the call seq.
 type prefix struct {
 	seq      int64
 	messages int
@@ -59,6 +59,7 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	t.Reasoned = a.Reasoned()
 	t.Stripped = q.Stripped()
 	b.listen(q, t)
+	// A request that repeats no known answer may follow a compaction, so look for a summary that a model wrote.
 	if !strings.ContainsRune(t.Roles[:known.messages], wire.Assistant) {
 		t.Quotes = append(t.Quotes, b.outputs.summaries(q, !b.shared[t.System.Digest])...)
 	}
@@ -67,7 +68,7 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	}
 	for i := range a.Tools {
 		tool := &a.Tools[i]
-		if tool.Server { // its time is part of the call
+		if tool.Server { // the server runs this tool, so its time is part of the call
 			continue
 		}
 		call := journal.ToolCall{ID: tool.ID, Name: tool.Name, Ms: tool.Ms, Output: tool.Output}
@@ -93,7 +94,8 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	return t
 }
 
-// listen notes what the new messages of a request quote, and the prompts that its response answers.
+// listen notes which earlier responses a request quotes, in its new messages and in all after its last assistant
+// message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool argument.
 func (b *Book) listen(q *wire.Request, t *journal.Talk) {
 	unanswered := strings.LastIndexByte(t.Roles, wire.Assistant) + 1
 	for i := min(t.Keep, unanswered); i < len(q.Messages); i++ {
@@ -114,7 +116,7 @@ func (b *Book) listen(q *wire.Request, t *journal.Talk) {
 	}
 }
 
-// appendDigest appends the digest of a text that is too long to recur by chance.
+// appendDigest appends the digest of a text, unless the text is short enough to recur by chance or the list is full.
 func appendDigest(digests []uint64, q *wire.Request, text string) []uint64 {
 	text = strings.TrimSpace(text)
 	if len(text) < minExactLen || len(digests) == maxWords {

@@ -14,8 +14,9 @@ import (
 var resultForms = regexp.MustCompile(`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|"((?:[^"\\]|\\.)+)"|'((?:[^'\\]|\\.)+)')` +
 	`|\b(?:answer|result)\**:\**\s*(.+)|<\w*(?:answer|result)>(.+?)</`)
 
-// resultOf returns the part of a response that a framework may pass on in place of the whole, or "". It is the
-// longest argument of its only tool call, or else the last result in its text that its instructions do not have.
+// resultOf returns the part of a response that a framework may pass on in place of the whole, or "". That is the
+// longest argument of the response's only tool call, or else the last match of resultForms in its text. A part is
+// skipped if it is short, or if the system prompt or the first message contains it already.
 func resultOf(q *wire.Request, a *wire.Reply) string {
 	const searched = 1 << 14 // bytes at the end of the text
 	var parts []string

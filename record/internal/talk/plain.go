@@ -34,7 +34,8 @@ func plain(text string) string {
 	return out.String()
 }
 
-// unchanged returns the length of the words at the start of text that have no escapes and single spaces between them.
+// unchanged returns the length of the prefix that plain can copy as it is: words without escapes, separated by single
+// spaces.
 func unchanged(text string) (n int) {
 	for i := 0; i < len(text) && text[i] >= ' ' && text[i] != '\\'; i++ {
 		if text[i] != ' ' {

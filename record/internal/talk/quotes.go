@@ -17,8 +17,8 @@ const (
 	maxExact        = 1 << 14 // responses kept for exact matching
 	maxSubstrings   = 1 << 7  // responses kept for substring matching
 	minExactLen     = 16      // bytes; shorter texts match by chance
-	minPhraseLen    = 24      // likewise, as whole words inside other text
-	minSubstringLen = 64      // likewise, anywhere inside other text
+	minPhraseLen    = 24      // the shortest response that counts as whole words inside other text
+	minSubstringLen = 64      // the shortest that counts anywhere inside other text
 	maxSubstringLen = 1 << 17 // longer responses only match exactly
 )
 
@@ -39,7 +39,8 @@ type answer struct {
 
 func newOutputIndex() outputIndex { return outputIndex{exact: map[uint64]int64{}} }
 
-// add indexes a response. One copied from its own prompt is excluded from substring matching.
+// add indexes a response. If the model copied it from its own prompt, it is excluded from substring matching, because
+// every later request with those instructions would seem to quote it.
 func (s *outputIndex) add(a answer, copied bool) {
 	text := a.text
 	if len(text) < minExactLen {
@@ -64,7 +65,8 @@ func (s *outputIndex) add(a answer, copied bool) {
 	}
 }
 
-// quoted returns the call whose response a text is, or else those whose responses it contains.
+// quoted returns the call whose response equals a text, or else the calls whose responses the text contains. A tool
+// result is searched for substrings only if some recent response could be a sub-agent's report.
 func (s *outputIndex) quoted(heard wire.Heard) []int64 {
 	if seq, known := s.exact[xxh3.HashString(wire.Visible(heard.Text))]; known {
 		return []int64{seq}
@@ -112,8 +114,8 @@ func mention(messages []wire.Message, text string) bool {
 	})
 }
 
-// inside returns a call for each place at which text contains its response. It reads text once: a
-// bitmap of the responses' first bytes rules out nearly every position.
+// inside returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of hashes of
+// the responses' first 16 bytes rules out nearly every position.
 func (s *outputIndex) inside(text string) (calls []int64) {
 	if len(s.answers) == 0 || len(text) < minPhraseLen {
 		return nil
