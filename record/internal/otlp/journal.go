@@ -88,7 +88,8 @@ func (w *writer) ms(ns uint64) float64 {
 	return float64(ns-min(ns, w.originNs)) / 1e6
 }
 
-// markSubagents marks the tool runs that enclose a call as sub-agents.
+// markSubagents notes the tool runs among a span and its ancestors. A model is called inside them, so they are
+// sub-agents and are not written as tool runs.
 func (w *writer) markSubagents(s *Span) {
 	for depth := len(w.forest); s != nil && depth > 0; depth-- {
 		if s.isTool() {
@@ -98,7 +99,7 @@ func (w *writer) markSubagents(s *Span) {
 	}
 }
 
-// spawn marks the beginning of a sub-agent's session.
+// spawn writes the mark that begins a sub-agent's session, once for each session.
 func (w *writer) spawn(p place) {
 	if p.sub == nil || w.begun[p.session] {
 		return

@@ -53,7 +53,7 @@ func (l *looseSpan) span() (Span, error) {
 	if err != nil && l.End != "" {
 		return s, fmt.Errorf("end_time: %w", err)
 	}
-	s.endless = s.EndNs < s.StartNs
+	s.endless = s.EndNs < s.StartNs // the end is missing or invalid
 	s.EndNs = max(s.EndNs, s.StartNs)
 	for name, v := range l.Attributes {
 		if err := s.attributes.PutEmpty(name).FromRaw(convertNumbers(v)); err != nil {

@@ -41,7 +41,7 @@ func (t *Telemetry) Read(r io.Reader) error {
 			return t.readJSON(decoded)
 		}
 	}
-	if len(text) > 0 && text[0] == 0 { // no message begins with field 0
+	if len(text) > 0 && text[0] == 0 { // a length prefix, since no protobuf message begins with field 0
 		return t.readFramed(text)
 	}
 	return t.readMessage(text)

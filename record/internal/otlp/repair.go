@@ -58,7 +58,8 @@ func (f forest) nested(spans []*Span) map[*Span]bool {
 	return extra
 }
 
-// overlaps reports whether two spans could describe the same call. Services' clocks may disagree.
+// overlaps reports whether two spans could describe the same call. The times of different services are not compared,
+// because their clocks may disagree. A span without an end (endless) may last for any time.
 func (s *Span) overlaps(other *Span) bool {
 	startsInTime := other.endless || s.StartNs < other.EndNs
 	endsInTime := s.endless || other.StartNs < s.EndNs
@@ -117,8 +118,8 @@ func (s *Span) adopt(other *Span) {
 	}
 }
 
-// bound ends each open span at the start of the session's next span, so that its time is not taken
-// for a pause. It returns the number of open spans.
+// bound ends each span that has no end at the start of the session's next span, so that its time is not taken for a
+// pause. It returns the number of such spans.
 func (f forest) bound(spans []*Span) (n int) {
 	next := map[string]uint64{}
 	for _, s := range slices.Backward(spans) {

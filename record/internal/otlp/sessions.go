@@ -60,8 +60,8 @@ func (f forest) place(s *Span) place {
 	return p
 }
 
-// session returns an agent's session, and the agent itself if it is a sub-agent. A depth of 0
-// selects the task's session.
+// session returns the session of an agent's or tool run's span, and that span itself if it is a sub-agent. An outermost
+// agent has the task's session, and so has a nil span or a depth of 0.
 func (f forest) session(agent *Span, task string, depth int) (string, *Span) {
 	if agent == nil || depth == 0 {
 		return task, nil

@@ -38,8 +38,8 @@ var anthropic = dialect{
 	event: anthropicEvent,
 }
 
-// previousMessage returns the response whose thread a request continues, or "" (BetaThreadContinueParams in
-// Anthropic's SDK 2.25). The field of the same name under "diagnostics" holds no state.
+// previousMessage returns the id of the response whose thread on the server a request continues, or ""
+// (BetaThreadContinueParams in Anthropic's SDK 2.25). The field of the same name under "diagnostics" holds no state.
 func previousMessage(body object) string { return body.get("thread").Get("previous_message_id").Str }
 
 // anthropicMessage reads a message of a conversation.

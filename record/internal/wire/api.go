@@ -49,7 +49,7 @@ func Of(method, path string) API {
 	return ""
 }
 
-// ownPaths generate text in the own APIs of llama.cpp, SGLang, TGI and Ollama.
+// ownPaths are the endpoints that generate text in the native APIs of llama.cpp, SGLang, TGI and Ollama.
 var ownPaths = setOf("/completion", "/infill", "/generate", "/generate_stream", "/api/chat", "/api/generate")
 
 // Unsupported reports whether a request generates text in an API that is not recorded.

@@ -58,7 +58,7 @@ func (a *Reply) firstChoice(body object) object {
 		}
 		return len(a.choice) == 0
 	})
-	if more := a.choice.get(servers.PassedOn); more.IsObject() {
+	if more := a.choice.get(servers.PassedOn); more.IsObject() { // LiteLLM moves unknown members there
 		a.choice = append(a.choice, object(nil).read(more)...)
 	}
 	a.addUsage(body.get("usageMetadata"), body.get("x_groq").Get("usage"), a.choice.get("usage"), body.get("usage"))
@@ -75,8 +75,8 @@ func (a *Reply) choiceIDs(choice object) {
 	}
 }
 
-// ownMembers reads what a server says in members of its own. Such ids cover the whole response, and
-// such counts stand in for missing usage.
+// ownMembers reads the non-standard members in which servers such as SGLang and llama.cpp report ids and counts. Such
+// ids cover the whole response rather than one chunk, and such counts are used only where the usage lacks them.
 func (a *Reply) ownMembers(body, choice object) {
 	a.own = servers.Reply{}
 	for _, members := range []object{body, choice} {

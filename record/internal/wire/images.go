@@ -11,7 +11,7 @@ import (
 )
 
 // imageKinds are the types of the parts that hold an image, in the chat, Responses and Messages APIs and in vLLM's
-// additions to the first (vllm/entrypoints/chat_utils.py).
+// additions to the chat API (vllm/entrypoints/chat_utils.py).
 var imageKinds = []string{"image_url", "input_image", "computer_screenshot", "image", "image_embeds"}
 
 // isImage reports whether a content part is an image. It also knows vLLM's parts without a type, and those of
@@ -60,11 +60,12 @@ func (r *Request) findImages(m *Message) {
 	}
 }
 
-// size returns the bytes of a message, in which each image counts as so many.
+// size returns the bytes of a message, counting each image as imageBytes rather than as the size of its data.
 func (m *Message) size(imageBytes int) int { return len(m.Raw) - m.imageData + m.images*imageBytes }
 
-// ImageBytes returns the bytes of text that take as many tokens as one image of the request. The size of its data
-// says nothing about that. Without a reported count, the images have the tokens that the text does not explain.
+// ImageBytes returns how many bytes of text take as many tokens as one image of the request. The size of an image's
+// data says nothing about its tokens. If the server reports image tokens, they are converted at the text's bytes per
+// token. Otherwise the images get the prompt tokens that the text, at 4 bytes a token, does not explain.
 func (r *Request) ImageBytes(a *Reply) int {
 	const bytesPerToken, longest = 4, 1 << 20
 	if len(r.Images) == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// otherFields affect the response but are neither messages nor sampling parameters.
+// otherFields affect the response but are neither messages nor sampling parameters. Playback compares their digests.
 var otherFields = []string{"prompt", "token_ids", "previous_response_id", "conversation", "thread", "chat_template", "chat_template_kwargs",
 	"documents", "functions", "function_call", "output_config", "verbosity", "stream_options", "return_token_ids"}
 
@@ -49,7 +49,7 @@ type Part struct {
 	Digest uint64
 }
 
-// Parts splits a [Message]'s Raw text, so that each tool result stands alone. Their Raw texts are canonical.
+// Parts splits a [Message]'s Raw text so that each tool result stands alone. The parts' Raw texts are [Canonical].
 func Parts(api API, raw string) (parts []Part) {
 	v := gjson.Parse(Canonical(raw))
 	var r Request

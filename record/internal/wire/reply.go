@@ -29,13 +29,14 @@ type Reply struct {
 	Corrected                          bool // PromptTokens was reported without the cached part
 	Experts                            []experts.Chunk
 	Metrics                            json.RawMessage
-	// FlatExperts holds expert ids without a shape. From is the server whose own members were seen, or nil.
+	// FlatExperts holds expert ids without a shape, as SGLang sends them. From is the kind of server that non-standard
+	// members of the response have revealed, or nil.
 	FlatExperts string
 	From        *servers.Dialect
 	// Ended is set once the response is complete. Failure and Message are set if it is an error.
 	Ended            bool
 	Failure, Message string
-	// ChunkMs holds the time of each chunk with content, and ChunkIDs its id count.
+	// ChunkMs holds the arrival time of each chunk with content, and ChunkIDs the number of token ids in each.
 	ChunkMs   []float64
 	ChunkIDs  []int32
 	text      strings.Builder
@@ -44,7 +45,7 @@ type Reply struct {
 	open      map[int64]int // stream index → position in Tools
 	nowMs     float64
 	content   bool   // the current chunk has content
-	untimed   bool   // its ids are those of the whole response
+	untimed   bool   // the current chunk's ids are those of the whole response
 	root      object // the current chunk
 	own       servers.Reply
 	choice    object
@@ -128,8 +129,8 @@ func (a *Reply) Event(data []byte, ms float64) {
 	})
 }
 
-// take calls read and records the chunk's time if it has content. Ids that arrive all at once in
-// the final event carry no timing.
+// take calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive all at
+// once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
 func (a *Reply) take(ms float64, read func()) {
 	before := len(a.OutputIDs)
 	a.nowMs = ms
@@ -222,8 +223,8 @@ func (a *Reply) addUsage(objects ...gjson.Result) {
 	}
 }
 
-// tool adds to the tool call with an index. Some servers give all calls the same index, so a
-// new id with a name starts a new call.
+// tool adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the same index,
+// so a new id with a name starts a new tool call.
 func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
 	i, ok := a.open[index]
 	namesCall := name.Str != "" && id.Str != ""
@@ -249,8 +250,9 @@ func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
 	return t
 }
 
-// Hidden returns how many output tokens are reasoning that the response withholds or only summarizes.
-// If the server does not count them, as Anthropic's does not, they are what the text leaves unexplained.
+// Hidden returns how many output tokens are reasoning that the response withholds or only summarizes. If the server
+// does not count reasoning tokens, as Anthropic's does not, they are the output tokens that the visible text does not
+// explain.
 func (a *Reply) Hidden() int32 {
 	const usualBytes, fewestBytes = 4, 2 // per token
 	tokens := int(a.report.Reasoning())
@@ -261,7 +263,7 @@ func (a *Reply) Hidden() int32 {
 		}
 		tokens = int(a.OutputTokens) - (visible+usualBytes-1)/usualBytes
 	}
-	if a.reasoning.Len() >= fewestBytes*tokens { // the reasoning that is shown accounts for them
+	if a.reasoning.Len() >= fewestBytes*tokens { // the reasoning that is shown is long enough to be all of it
 		return 0
 	}
 	return int32(tokens)

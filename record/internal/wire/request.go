@@ -32,7 +32,7 @@ type Request struct {
 	Session  string // session id, taken from the body field named by Field
 	Field    string
 	Previous string // id of the response that this request continues
-	// Conversation is the id of the conversation that the server holds for it.
+	// Conversation is the id of the server-side conversation that this request continues.
 	Conversation string
 	// Other holds digests of other fields that affect the response.
 	Other map[string]string
@@ -58,7 +58,7 @@ type Message struct {
 	Answers   []string // ids of the tool calls whose results it holds
 	digest    uint64
 	assistant assistantTurn // set for an assistant message
-	// It has this many images, whose parts take imageData bytes of Raw.
+	// images counts the message's images, and imageData the bytes that they take in Raw.
 	images, imageData int
 }
 
@@ -91,8 +91,8 @@ func ParseRequest(api API, body []byte, salt uint64) *Request {
 	return r
 }
 
-// SystemDigest returns the digest of the leading system messages, or 0 if there are none. It depends on
-// the API, because a journal has the text of a digest only once, and each API writes it in its own form.
+// SystemDigest returns the digest of the leading system messages, or 0 if there are none. The digest depends on the
+// API, because a journal stores one text for each digest, and each API writes a system prompt in its own form.
 func (r *Request) SystemDigest() uint64 {
 	if len(r.System) == 0 {
 		return 0
@@ -155,7 +155,7 @@ func (r *Request) chain() {
 	}
 }
 
-// After returns the digest of the conversation with a appended, or 0 without a conversation.
+// After returns the digest of the conversation with the response appended, or 0 without a conversation.
 func (r *Request) After(a *Reply) uint64 {
 	if len(r.Chain) == 0 {
 		return 0
@@ -163,7 +163,7 @@ func (r *Request) After(a *Reply) uint64 {
 	return link(r.Chain[len(r.Chain)-1], a.assistant().digest(r.salt), r.salt)
 }
 
-// Answer returns the digest that [Request.Said] will give a when a later request repeats it.
+// Answer returns a response's digest, which equals the one that [Request.Said] gives when a later request repeats it.
 func (r *Request) Answer(a *Reply) uint64 { return a.assistant().signature(r.salt) }
 
 // Said returns the digests of the last n assistant messages, oldest first.

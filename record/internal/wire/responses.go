@@ -82,7 +82,7 @@ func responseEvent(data object, a *Reply) {
 		a.Fail("error_in_answer", data.get("message").Str)
 	case kind == "response.output_item.done":
 		a.item(data.get("output_index").Int(), data.get("item"))
-		a.content = len(a.ChunkMs) == 0 // else it came before, in deltas
+		a.content = len(a.ChunkMs) == 0 // the item counts as a chunk only if no deltas came before
 	case strings.HasSuffix(kind, ".delta"):
 		a.content = true
 	case kind == "response.created":

@@ -19,8 +19,9 @@ var samplingFields = setOf(
 	"cache_salt", "priority", "truncation",
 )
 
-// SamplingVersion is stored with a call to say which parameters its recorder kept: 0 for samplingFields,
-// and 1 for engineFields too. Further parameters need a new version, or stored recordings stop playing.
+// SamplingVersion is stored with a call to say which parameters its recorder kept: 0 for samplingFields, and 1 for
+// engineFields too. Playback compares parameters, so keeping further ones needs a new version, or requests that send
+// them would no longer match older recordings.
 const SamplingVersion = 1
 
 // engineFields lists further parameters that change the output.

@@ -62,8 +62,8 @@ func appendStrings(all []string, v gjson.Result, depth int) []string {
 // TextDigest hashes a text with the request's salt.
 func (r *Request) TextDigest(text string) uint64 { return xxh3.HashStringSeed(text, r.salt) }
 
-// Sizes returns the bytes of the tool definitions and leading system messages, of the whole conversation, and of
-// its other messages up to each one. An image counts as imageBytes.
+// Sizes returns the bytes of the preamble (tool definitions and leading system messages), the bytes of the whole
+// conversation, and the running total of the other messages' bytes. An image counts as imageBytes.
 func (r *Request) Sizes(imageBytes int) (preamble, all int, ends []int) {
 	preamble = len(r.Tools)
 	for i := range r.System {
