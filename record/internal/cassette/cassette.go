@@ -27,16 +27,16 @@ type Answer struct {
 
 // Cassette holds the calls of a recording, and hands out each response at most once. Take is safe for concurrent use.
 //
-// It finds a call by its content, which is all that the model sees, or by its position, which is only how far a
+// A call is found by its content, which is all that the model sees, or by its position, which is only how far a
 // conversation has come: see [keys]. A tolerant match needs only the position. Volatile words, such as ids and paths,
-// change from run to run and are no part of it.
+// change from run to run and are not part of the position.
 type Cassette struct {
 	mu    sync.Mutex
 	calls []*call
 	// The calls by their [keys], in recorded order.
 	byContent, byPosition map[uint64][]*call
 	told                  map[[2]uint64]bool // differences that a match has reported
-	fields                map[string]bool    // the names of those that some call has
+	fields                map[string]bool    // the names of the request fields that any recorded call has
 	dates                 recordedDates
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
@@ -48,7 +48,7 @@ type Cassette struct {
 type call struct {
 	name, session string
 	request
-	ids, sampling uint64 // as in [keys]
+	ids, sampling uint64 // digests of the tool call ids and the engines' own sampling parameters
 	answer        Answer
 	asked         chan struct{} // closed once it is played
 }
@@ -107,10 +107,10 @@ func (c *Cassette) Models() (names []string) {
 type Match struct {
 	Answer
 	Inexact bool
-	// Differences says how the request differs from the recorded one, except as earlier matches have said.
+	// Differences says how the request differs from the recorded one, omitting what earlier matches have reported.
 	Differences []string
-	// Beside has a channel for each unplayed call that ran at the same time. It closes when that is played.
-	// It is set only for a tolerant match.
+	// Beside has a channel for each unplayed call that ran at the same time, which closes when that call is played.
+	// Only a tolerant match sets it.
 	Beside []<-chan struct{}
 }
 
@@ -136,7 +136,7 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time
 	if one == nil {
 		alike = c.byPosition[k.position]
 		candidates := alike
-		if q.Prompt != "" { // its dates are part of its position
+		if q.Prompt != "" { // another date in a text prompt changes the position too
 			candidates = c.calls
 		}
 		one = days.firstMatch(unplayed(candidates, k.ids, session), &asked)
@@ -167,8 +167,8 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time
 	return m, nil
 }
 
-// dropUnrecordedState removes the fields for state on the server that older recordings lack, and reports
-// whether the request had any.
+// dropUnrecordedState removes from a request the fields that name a conversation on the server, if no recorded call has
+// them, as in older recordings. It reports whether it removed any.
 func (c *Cassette) dropUnrecordedState(asked *request) (dropped bool) {
 	for _, name := range []string{"thread", previousField} {
 		if _, has := asked.fields[name]; has && !c.fields[name] {
@@ -224,7 +224,7 @@ func closest(calls []*call, asked *request, ids uint64, session string) (best *c
 func (c *Cassette) tolerate(m *Match, one *call, differences []difference) {
 	m.Inexact = len(differences) > 0
 	for _, d := range differences {
-		ownAnswer := d.parts[0] != nil && d.parts[0].Role == wire.Assistant // it has the names that were put in
+		ownAnswer := d.parts[0] != nil && d.parts[0].Role == wire.Assistant // the agent repeats ids that playback replaced
 		if !ownAnswer && !c.told[d.key()] {
 			c.told[d.key()] = true
 			m.Differences = append(m.Differences, fmt.Sprintf("call %s differs in %s", one.name, d))

@@ -34,7 +34,7 @@ var dateLayouts = func() (all []string) {
 
 var (
 	ordinalSuffixes = map[int]string{1: "st", 2: "nd", 3: "rd", 21: "st", 22: "nd", 23: "rd", 31: "st"}
-	// goesOn matches the rest of a number or a word, or a year. What stands before it is not a whole date.
+	// goesOn matches the rest of a number or a word, or a year. A date that such text follows is only part of a date.
 	goesOn = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
@@ -72,7 +72,7 @@ func datesOf(started time.Time, calls []*call) recordedDates {
 	return dates
 }
 
-// around returns the longest recorded date in a text that covers position at or ends there, and where it starts. It
+// around returns the longest recorded date in a text that covers position at or ends there, and the date's start. It
 // returns "" if there is none.
 func (dates recordedDates) around(text string, at int) (date string, start int) {
 	const longest = len("Wednesday, the 22nd of September, 2027")
@@ -87,7 +87,8 @@ func (dates recordedDates) around(text string, at int) (date string, start int) 
 	return date, start
 }
 
-// calendar takes a request's current dates back to the days of the recording. Agents put today's date into prompts.
+// calendar lets a request match a recording of another day, although agents put today's date into their prompts. It
+// replaces the request's current dates by the recorded ones before the texts are compared.
 type calendar struct {
 	recorded recordedDates
 	now      time.Time
@@ -106,8 +107,9 @@ func (c calendar) afterCurrentDate(text string, layouts []string) (rest string, 
 	return "", false
 }
 
-// backdate gives a text the dates of the recorded one, up to their first other difference. It looks only where
-// they differ, so a fixed date that happens to be near either day stays as it is.
+// backdate replaces the current dates in got by the dates at the same places in recorded, until the texts differ in
+// something else. It looks only where the texts differ, so a fixed date that happens to be near either day stays as it
+// is.
 func (c calendar) backdate(got, recorded string) string {
 	at := difference{got: got, recorded: recorded}.common()
 	date, start := c.recorded.around(recorded, at)
@@ -119,7 +121,8 @@ func (c calendar) backdate(got, recorded string) string {
 	return recorded[:end] + c.backdate(rest, recorded[end:])
 }
 
-// remainder returns a difference without its changes of date, and whether anything is left of it.
+// remainder removes the changes of date from a difference, and reports whether the two sides still differ. Tool results
+// must be equal, so their dates are not replaced.
 func (c calendar) remainder(d difference) (_ difference, differs bool) {
 	got, recorded := d.parts[0], d.parts[1]
 	switch {

@@ -33,7 +33,8 @@ func (r *request) differences(recorded *request) (all []difference) {
 		listDifferences("message", sequence(r.messages), sequence(recorded.messages)))
 }
 
-// listDifferences compares two conversations turn by turn, so that an extra message shifts no later ones.
+// listDifferences compares two conversations turn by turn, so that an extra message does not shift the later ones. A
+// turn begins with each assistant message. Tool results must also answer the same tool call (answers).
 func listDifferences(name string, got, recorded []placed) (all []difference) {
 	for len(got)+len(recorded) > 0 {
 		var g, r placed
@@ -52,7 +53,8 @@ func listDifferences(name string, got, recorded []placed) (all []difference) {
 	return all
 }
 
-// before reports whether p has no counterpart in a conversation that goes on with other.
+// before reports whether p comes earlier than other, the next part of the other conversation, and so has no
+// counterpart.
 func (p placed) before(other placed) bool {
 	if p.turn != other.turn {
 		return p.turn < other.turn
@@ -112,8 +114,8 @@ func (d difference) key() [2]uint64 {
 	return [2]uint64{xxh3.HashString(d.got), xxh3.HashString(d.recorded)}
 }
 
-// String shows both sides around their first difference. Of messages it shows the texts if these differ,
-// because their JSON may differ earlier, in an id.
+// String shows both sides around their first difference. For messages whose texts differ, it shows only the texts,
+// because the JSON around them may differ earlier, in an id.
 func (d difference) String() string {
 	if got, recorded := d.texts(); got != recorded && d.framed() {
 		d.got = strconv.Quote(got)

@@ -33,8 +33,8 @@ type exchange struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// Append appends the "exchange" field of a call's line in the call log. tape is the call's tape as
-// JSON, or nil. It and the messages are copied as they are, because they are most of the log.
+// Append appends the "exchange" field of a call's line in the call log. tape is the call's response as JSON, or nil.
+// The tape and the messages are copied without encoding them again, because they are most of the log.
 func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 	x := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
 	var messages []json.RawMessage

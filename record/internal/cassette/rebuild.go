@@ -27,8 +27,8 @@ func Event(name, data []byte) []byte {
 	return append(text, '\n')
 }
 
-// rebuild synthesizes a response from a call's text and tool calls when it has no tape. A stream
-// gets one chunk for the text and one for each tool call.
+// rebuild synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the response
+// as it was sent. A rebuilt stream does not send its text token by token.
 func rebuild(c *journal.Call) *journal.Tape {
 	reply, build := gjson.ParseBytes(c.Talk.Reply), completion
 	switch wire.API(c.API) {
@@ -50,7 +50,7 @@ func rebuild(c *journal.Call) *journal.Tape {
 		name, _ = e["type"].(string)
 		tape.Add(c.EndMs, Event([]byte(name), encode(e)))
 	}
-	if name == "" {
+	if name == "" { // only OpenAI's chat and completions have unnamed events, and end so
 		tape.Add(c.EndMs, Event(nil, []byte("[DONE]")))
 	}
 	return tape

@@ -27,8 +27,8 @@ type message []*part
 // part is a message or a tool result.
 type part struct {
 	wire.Part
-	// gist is the digest of its text without volatile words: of all of an assistant message, and of the last
-	// text of any other. It is 0 for a tool result.
+	// gist is a digest of the text without the words that change from run to run, such as ids and paths. It covers all
+	// of an assistant message, and the last text of any other message. It is 0 for a tool result.
 	gist uint64
 }
 
@@ -71,8 +71,8 @@ func requestOf(q *wire.Request, forTrace bool) request {
 	return r
 }
 
-// previousField stands for all fields that name state on the server, where a trace is played. Its responses
-// have the ids of their calls.
+// previousField replaces all request fields that name a conversation on the server when a trace, not a call log, is
+// played. The responses of a trace have their nodes' ids as response ids. The name appears in error messages.
 const previousField = "the conversation that it continues"
 
 // continueFrom notes the response or the conversation that a request continues, if any.
@@ -123,8 +123,8 @@ type placed struct {
 	*part
 	number int // position of its message, from 1
 	turn   int // the number of assistant messages up to it
-	// answers is set for a tool result. It stands for the place of its tool call, which is the same whatever
-	// ids the client gives it and in whatever order the results come.
+	// answers is set for a tool result. It identifies the tool call by its turn and its index there, which stay the
+	// same whatever ids the client gives the tool calls and in whatever order the results come.
 	answers uint64
 }
 
@@ -155,8 +155,8 @@ func sequence(list []message) (all []placed) {
 
 // keys identify a request at several levels.
 type keys struct {
-	content  uint64 // all that the model sees, except ids and sampling
-	sampling uint64 // the parameters that older recordings omit
+	content  uint64 // all that the model sees, except tool call ids and the next field's parameters
+	sampling uint64 // the sampling parameters that older recordings omit; content has the others
 	position uint64 // the task, the model's answers so far and the tool calls that have results
 	ids      uint64 // the ids of the tool calls
 }

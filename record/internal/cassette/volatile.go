@@ -12,6 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
+// An agent's ids and paths differ from run to run, so tolerant playback ignores these volatile words when it matches a
+// request. The recorded response may repeat them, as in a path to read. So each changed word is paired with its
+// recorded counterpart, as an alias, and the response gets the new word.
+
 // word matches a word, an id, a date or a path. None of its bytes needs an escape in JSON.
 var word = regexp.MustCompile(`[\w./-]*\w`)
 
@@ -35,7 +39,7 @@ func gist(text string) uint64 {
 // alias is an id or a path that has changed since the recording.
 type alias struct{ recorded, now string }
 
-// names returns the ids and paths in a text, by the word before them.
+// names returns the ids and paths in a text, grouped by the last ordinary word before each, and those words in order.
 func names(text string) (after map[string][]string, order []string) {
 	const shortest, shortestID = 8, 4
 	after = map[string][]string{}
@@ -59,8 +63,8 @@ func names(text string) (after map[string][]string, order []string) {
 	return after, order
 }
 
-// aliases pairs the ids and paths that stand at the same places of differing messages, the longest first.
-// A name that the request still has is no alias: its place in a list may have changed.
+// aliases pairs the recorded ids and paths with those that follow the same word in the request, the longest first. A
+// recorded name that the request still has is no alias, because only its place in a list may have changed.
 func aliases(differences []difference) (all []alias) {
 	known := map[string]bool{}
 	for _, d := range differences {
@@ -90,7 +94,8 @@ var deltaPaths = []string{
 	"delta.partial_json", "delta.text", "delta", "choices.0.delta.tool_calls.0.function.arguments", "choices.0.delta.content", "choices.0.text",
 }
 
-// piece is a part of a response. If it is a delta, text holds that, still escaped, between head and tail.
+// piece is a part of a response. For a stream event with a delta, text is the delta, still escaped, and head and tail
+// are the rest of the event.
 type piece struct {
 	ms               float64
 	head, text, tail string
@@ -112,8 +117,8 @@ func newPiece(ms float64, data []byte) piece {
 	return piece{ms: ms, text: text}
 }
 
-// substitute returns a response with aliases replaced, and those that it had. The model's recorded answer
-// may name a sub-agent or a folder that the agent now knows by another name.
+// substitute returns a response in which the recorded names are replaced by the new ones, and the aliases that it used.
+// The model's recorded answer may name a sub-agent or a folder that the agent now knows by another name.
 func substitute(tape *journal.Tape, all []alias) (*journal.Tape, []alias) {
 	if len(all) == 0 {
 		return tape, nil
@@ -142,8 +147,8 @@ func substitute(tape *journal.Tape, all []alias) (*journal.Tape, []alias) {
 // replacer applies aliases, and remembers which of them it has used.
 type replacer struct{ all, used []alias }
 
-// replace replaces the aliases in the text that fragments make up. An alias that spans several goes into the
-// first of them.
+// replace replaces the aliases in the text that the fragments make up together. If a recorded name spans several
+// fragments, the first of them gets the whole new name.
 func (r *replacer) replace(fragments []*string) {
 	var joined strings.Builder
 	for _, f := range fragments {
