@@ -12,8 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// backlog keeps lookups in the journal's blob file until their turn. One that holds a secret, or any
-// text of a redacted recording, is encrypted with a key that only this process has.
+// backlog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains the
+// text of its call, so it is encrypted if it holds a secret or the recording is redacted. Only this process has the
+// key.
 type backlog struct {
 	r      *Recorder
 	cipher cipher.AEAD

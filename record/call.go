@@ -13,10 +13,10 @@ import (
 )
 
 // call is a request and response being recorded. It owns their buffers, which count against the recorder's memory
-// budget until it finishes.
+// budget until the call finishes.
 //
-// [Recorder.begin] starts a goroutine that parses the request, so body and request may be read only after parsed is
-// closed. However the exchange ends, [call.finish] runs exactly once, and writes the call to the journal.
+// [Recorder.begin] starts a goroutine that parses the request, so the fields body and request may be read only after
+// the channel parsed is closed. However the exchange ends, [call.finish] writes the call to the journal exactly once.
 type call struct {
 	r        *Recorder
 	api      wire.API
@@ -27,8 +27,8 @@ type call struct {
 	startMs  float64
 	body     []byte      // decoded, once the request is parsed
 	header   http.Header // request headers, for /tokenize; never written to disk
-	added    *addition   // nil if the request is forwarded unchanged
-	refused  []ask       // additions that the server has refused for this call
+	added    *addition   // the fields added to ask for token ids; nil if the request is forwarded unchanged
+	refused  []ask       // the sets of such fields that the server has refused for this call
 	inflated int         // bytes reserved for a decoded request; -1: it was too large
 	secrets  []string
 	request  *wire.Request
@@ -39,12 +39,12 @@ type call struct {
 	reply   *wire.Reply
 	status  int
 	stream  bool
-	lossy   bool   // a gateway drops some chunks of the stream
-	hides   bool   // the stream has an event that only the recorder asked for
+	lossy   bool   // a gateway (LiteLLM) drops the stream's chunks that have no text
+	hides   bool   // the stream ends in SGLang's event with ids, which the client did not ask for
 	coding  string // Content-Encoding
 	events  *sse.Parser
 	whole   [][]byte     // a buffered non-streaming or compressed response
-	untaped bool         // a chunk was too large for the tape
+	untaped bool         // the tape was dropped, because it or one chunk was too large
 	tape    journal.Tape // the response as it was sent, for a Player
 	held    int          // bytes reserved for the response
 	tooBig  bool         // the call exceeded the memory limit, and passes unrecorded

@@ -16,7 +16,7 @@ import (
 // CallsSuffix is appended to a trace's file name to name its call log.
 const CallsSuffix = ".calls.jsonl"
 
-// callsHead is the first line of the call log.
+// callsHead is the first line of the call log. That file accompanies a trace, and has a line for every recorded call.
 type callsHead struct {
 	Schema     string         `json:"schema"`
 	Version    int            `json:"version"`
@@ -74,7 +74,7 @@ func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, 
 	out, e := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
 	start := &j.Start
-	sealer := seal.Writer{Rows: len(g.Calls)}
+	sealer := seal.Writer{Rows: len(g.Calls)} // lets a reader detect that the log was cut or altered
 	loader := j.NewLoader()
 	err = e.Encode(callsHead{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,

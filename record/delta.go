@@ -18,10 +18,10 @@ type deltaEncoder struct {
 	mu    sync.Mutex
 	tree  *lineage.Tree // the token ids of the calls
 	spill *scratch      // the part of tree that is not in memory
-	talks *talk.Book    // their messages
-	// routed maps each call to the length of its prefix that has expert ids.
+	talks *talk.Book    // the messages of the calls
+	// routed maps each call to the number of its leading tokens whose MoE expert ids are in the journal.
 	routed map[int64]int
-	// images has the images of the conversations that the server may hold, by the ids of responses and conversations.
+	// images has the image digests of each conversation that the server may hold, by response id and conversation id.
 	images map[string][]uint64
 }
 
@@ -56,7 +56,8 @@ type ids struct {
 // whole reports whether both the prompt and the output have ids.
 func (i *ids) whole() bool { return i.inputFrom != "" && i.outputFrom != "" }
 
-// ids encodes i relative to earlier calls. It returns nil if there are no ids.
+// ids encodes a call's token ids for the journal: the longest prefix of the prompt that an earlier call has becomes a
+// reference to that call (Base and Keep). It returns nil if there are no ids.
 func (k *deltaEncoder) ids(i *ids) *journal.IDs {
 	if i.inputFrom == "" && i.outputFrom == "" {
 		return nil
@@ -82,7 +83,8 @@ func (k *deltaEncoder) learnIDs(seq int64, i *ids) {
 	k.tree.Add(seq, i.output)
 }
 
-// imagesOf returns the images of a call's prompt, with those of the conversation that the server holds for it.
+// imagesOf returns the images of a call's prompt, including those of the earlier turns that the server holds. It
+// remembers them for requests that will continue this conversation.
 func (k *deltaEncoder) imagesOf(q *wire.Request, a *wire.Reply) promptImages {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// vLLM builds its OpenAPI document on first request, which can take many seconds. Startup waits
-	// until the fetch is startWait old, and calls wait until it is callWait old.
+	// vLLM builds its OpenAPI document on first request, which can take many seconds. The recorder's startup waits for
+	// the document until startWait after the fetch began, and a call waits until callWait after it began.
 	startWait, callWait = time.Second, 100 * time.Millisecond
 	// describeTimeout bounds the fetch. A slower server is treated as having no document.
 	describeTimeout = time.Minute
@@ -29,8 +29,8 @@ const (
 	maxDescription = 16 << 20
 )
 
-// description caches the server's /openapi.json. It is fetched on demand, and retried until the
-// server responds.
+// description caches the server's /openapi.json, which tells how to get token ids from that server. The document is
+// fetched on demand, and retried until the server responds.
 type description struct {
 	r       *Recorder
 	mu      sync.Mutex
@@ -47,8 +47,8 @@ type capabilities struct {
 	pending bool                     // the fetch is still running
 }
 
-// read returns the server's capabilities, which are empty until known. It waits for a running fetch
-// until that fetch is as old as maxWait.
+// read returns the server's capabilities, which are empty until known. It waits for a running fetch, but no longer than
+// until maxWait after that fetch began.
 func (d *description) read(ctx context.Context, maxWait time.Duration) capabilities {
 	if done, started := d.start(); done != nil {
 		late := time.NewTimer(maxWait - time.Since(started))

@@ -20,8 +20,8 @@ import (
 // the rows that it does not inherit from the call that it extends.
 type expertWriter struct {
 	blobPath string
-	blobs    *os.File // the journal's blob file; nil if no response had ids
-	tables   tables
+	blobs    *os.File                  // the journal's blob file; nil if no response had ids
+	tables   tables                    // the files in which the vLLM plug-in saves expert ids
 	nodes    map[string]*trace.Experts // where the ids of each node are
 	failed   []error                   // one for each node whose ids are unusable
 	bySeq    map[int64]*graph.Call
@@ -94,7 +94,7 @@ func (r *expertWriter) account(result *Result) {
 
 // add writes the rows that a call does not inherit. Unusable rows are skipped.
 func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
-	from := min(r.known[c.Extends], n.Keep)
+	from := min(r.known[c.Extends], n.Keep) // the prompt starts with Keep tokens of the call Extends
 	r.known[c.Seq] = from
 	own, err := r.rows(c, int(from), experts.Positions(n))
 	hasIDs := own != nil && (from > 0 || own.Known() > 0)
@@ -127,8 +127,9 @@ func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
 	}
 }
 
-// rows returns the known expert ids of a call's positions [from, to), or nil. Cached positions come
-// from the earlier call that computed them.
+// rows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for cached
+// tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base, and so
+// on.
 func (r *expertWriter) rows(c *graph.Call, from, to int) (*experts.Table, error) {
 	own, first, err := r.own(c)
 	if own == nil || err != nil {
@@ -159,8 +160,8 @@ func (r *expertWriter) rows(c *graph.Call, from, to int) (*experts.Table, error)
 	return all, nil
 }
 
-// own returns a call's own rows and the position of the first, or nil. They come from its response,
-// or else from the server's route tables.
+// own returns the rows that the server gave for a call itself, or nil, and the position of the first row. The rows come
+// from the call's response, or else from the plug-in's files.
 func (r *expertWriter) own(c *graph.Call) (own *experts.Table, first int, err error) {
 	if c.Experts == nil {
 		own, err = r.tables.of(c.Response)
@@ -179,7 +180,7 @@ func (r *expertWriter) returned(e *journal.Experts) (*experts.Table, error) {
 	size, rowLen := info.Size(), int64(e.Layers)*int64(e.TopK)
 	// The sizes come from the journal, which may be damaged, so they are checked before anything is allocated.
 	hasShape := e.From >= 0 && e.Rows >= 0 && rowLen > 0 && rowLen <= size
-	if !hasShape || e.Offset < 0 || int64(e.Rows) > (size-e.Offset)/2/rowLen {
+	if !hasShape || e.Offset < 0 || int64(e.Rows) > (size-e.Offset)/2/rowLen { // an id takes 2 bytes
 		return nil, errors.New("they are not in the file beside the journal")
 	}
 	packed := make([]byte, 2*int64(e.Rows)*rowLen)

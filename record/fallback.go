@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
-// fallback resends the client's original request if the server rejects the added fields.
+// fallback is a transport that hides from the client when a server rejects the fields that the recorder added to ask
+// for token ids (call.added). It sends the request again, with other fields or as the client wrote it.
 type fallback struct{ next http.RoundTripper }
 
 // RoundTrip implements [http.RoundTripper]. A refusal may also come with status 200, as a short body or as the first
@@ -26,9 +27,9 @@ func (f fallback) RoundTrip(req *http.Request) (*http.Response, error) {
 	if resp.StatusCode < http.StatusBadRequest {
 		const longestRefusal = 1 << 10
 		switch {
-		case c.added.proven:
+		case c.added.proven: // the server has accepted these fields before
 			return resp, nil
-		case resp.ContentLength < 0:
+		case resp.ContentLength < 0: // perhaps a stream, which must not be held back
 			resend := func() (*http.Response, error) { return f.resend(c, req, nil) }
 			resp.Body = &trial{ReadCloser: resp.Body, added: c.added, resend: resend}
 			return resp, nil
@@ -67,8 +68,9 @@ func (a *addition) namedInError(text []byte) bool {
 	return a.namedIn(text) && (gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error")
 }
 
-// resend sends the request with other fields, if the reason for the refusal reveals a server that has
-// them, or else unchanged. If that succeeds, this kind of request no longer gets the refused fields.
+// resend sends a refused request again. If the refusal's text reveals the kind of server, the request gets that
+// server's fields; otherwise it gets the next set that was not refused, or none. If the new request succeeds, later
+// requests of this kind no longer get the refused fields.
 func (f fallback) resend(c *call, req *http.Request, reason []byte) (*http.Response, error) {
 	added := c.added
 	req = req.Clone(req.Context())

@@ -42,8 +42,8 @@ type Result struct {
 	ImpossibleExperts int
 }
 
-// Loss reports whether anything is lost that had passed through the recorder. The calls in flight
-// when a recorder is killed are not: their clients got no answer.
+// Loss reports whether anything that passed through the recorder is lost. Calls that were in flight when the recorder
+// was killed do not count, because their clients got no answer.
 func (r *Result) Loss() bool { return r.Lost+r.Damaged+r.Missing-r.PlayOnly+r.Partial > 0 }
 
 // Finish converts a journal to a trace at path, even if its recorder was killed. It also writes the

@@ -21,8 +21,8 @@ type promptImages struct {
 type idRun struct{ from, to int }
 
 // mark returns a copy of a prompt in which different images have different ids, and the number of its placeholders.
-// Normally each image has one run of placeholders. If the numbers differ, as when images are cut into tiles, the first
-// run gets a digest of all images. Without any run, the start of the prompt gets it.
+// Normally each image has one run of placeholders. If the numbers of runs and images differ, as when images are cut
+// into tiles, the first run gets one digest of all images. Without any run, the start of the prompt gets that digest.
 func (p promptImages) mark(prompt []uint32) (marked []uint32, placeholders int32) {
 	if len(p.Digests) == 0 || len(prompt) == 0 {
 		return prompt, 0
@@ -49,10 +49,10 @@ func (p promptImages) mark(prompt []uint32) (marked []uint32, placeholders int32
 	return marked, placeholders
 }
 
-// placeholders returns the runs of the id that stands for images: the one whose runs add up to the reported
-// tokens, or else the one with the longest run.
+// placeholders returns the runs of the placeholder id. That id depends on the model, so it is guessed: it is the id
+// whose runs add up to the reported image tokens, or else the id with the longest run.
 func (p promptImages) placeholders(prompt []uint32) []idRun {
-	const shortest = 4
+	const shortest = 4 // tokens; shorter runs are ignored
 	runs, tokens := map[uint32][]idRun{}, map[uint32]int{}
 	var order []uint32 // of the ids that have runs
 	var longest idRun

@@ -61,10 +61,11 @@ func (l llamaLookup) output() []uint32 {
 	return nil
 }
 
-// closed returns the ids of an output's text, with the end token if the model generated it.
+// closed returns the ids of an output's text, followed by the end token if the model generated one. It returns nil
+// unless their number matches the server's count.
 func (l llamaLookup) closed(text, end string) []uint32 {
 	c := l.call
-	mayBeCut := c.AtLimit || c.API == wire.Responses // which reports no limit
+	mayBeCut := c.AtLimit || c.API == wire.Responses // that API does not report an end at the token limit
 	if ids := l.continuation(text); mayBeCut && agrees(ids, c.OutputTokens) {
 		return ids
 	}
@@ -77,15 +78,16 @@ func (l llamaLookup) closed(text, end string) []uint32 {
 	return nil
 }
 
-// mayEndInStopWord reports whether the request has a stop word of one token. The response and its
-// count would not tell that token from the end token.
+// mayEndInStopWord reports whether the request has a stop word of one token. Such a token is counted but missing from
+// the text, just like the end token, so the output's last id would be unknown.
 func (l llamaLookup) mayEndInStopWord(end string) bool {
 	words := gjson.GetBytes(l.call.Body, "[stop,stop_sequences]|@flatten").Array()
 	return slices.ContainsFunc(words, func(word gjson.Result) bool { return word.Str != end && len(l.continuation(word.Str)) == 1 })
 }
 
-// endOfText returns the model's EOS token if only an end token can have stopped a completion, or "". A response
-// does not tell the end tokens apart, but the last token never enters the model, so all cost the same.
+// endOfText returns the model's EOS token if only an end token can have stopped a completion, or "". A model may have
+// several end tokens, and the response does not say which came. Any will do, since the last token never enters the
+// model.
 func (l llamaLookup) endOfText() string {
 	if l.call.AtLimit || len(gjson.GetBytes(l.call.Body, "stop").Array()) > 0 {
 		return ""
@@ -101,7 +103,7 @@ func (l llamaLookup) endOfText() string {
 }
 
 // endOfTurn returns the special token with which the template ends a response, or "". It renders a sample conversation
-// and takes the first token after the response. That is special if parse_special changes it.
+// and takes the first token after the response. That token is special if it differs with parse_special turned off.
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
 	_, after, _ := strings.Cut(l.ask(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")
@@ -115,8 +117,8 @@ func (l llamaLookup) endOfTurn() string {
 	return ""
 }
 
-// continuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before
-// it, so there the text goes behind a control character, which merges with nothing.
+// continuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before the text. To
+// avoid that, the text is tokenized behind a control character, which merges with nothing and is then cut off.
 func (l llamaLookup) continuation(text string) []uint32 {
 	const guard = "\x01"
 	before := l.tokenize(guard, false)

@@ -9,27 +9,28 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// lookup is what it takes to find the missing ids of a finished call. It can wait in the journal. A lookup is needed if
-// the response had no token ids: the server's /tokenize or the local tokenizer then supplies them.
+// lookup holds what is needed to find a finished call's token ids, if its response had none. The server's /tokenize or
+// the local tokenizer then supplies them. A lookup can wait in the journal, as JSON.
 type lookup struct {
 	Seq   int64           `json:"seq"`
 	API   wire.API        `json:"api"`
 	Path  string          `json:"path"`
 	Model string          `json:"model,omitempty"`
 	Body  json.RawMessage `json:"body"`
-	// Replies holds the forms of a complete response as a chat message, and Text a response that has
-	// no tool calls.
+	// Replies holds a complete response as a chat message, with and without the white space around its text, in the
+	// order in which to try them. Text is the response's text if it has no tool calls.
 	Replies []json.RawMessage `json:"replies,omitempty"`
 	Text    string            `json:"text,omitempty"`
 	AtLimit bool              `json:"at_limit,omitempty"`
 	// The server's counts, which ids must match; -1 if there is none.
 	PromptTokens int32 `json:"prompt_tokens"`
 	OutputTokens int32 `json:"output_tokens"`
-	// Known holds the ids that are in the journal, and Prompt the whole prompt if it is among them.
+	// Known holds the call's ids that the journal has already, and Prompt the ids of the whole prompt if it has those.
 	Known  journal.IDs  `json:"known"`
 	Prompt []uint32     `json:"prompt,omitempty"`
 	Images promptImages `json:"images,omitzero"`
-	// Vital is set if the trace cannot have the call without the lookup, as a length is unknown.
+	// Vital is set if a length of the call is unknown, so that the trace cannot have the call unless the lookup
+	// succeeds.
 	Vital bool `json:"vital,omitempty"`
 
 	header http.Header // the client's credentials
@@ -55,7 +56,9 @@ func newLookup(c *call, e *journal.Call, found ids) *lookup {
 		if l.OutputTokens >= 0 { // some servers keep the newline before a tool call in the text
 			l.Replies = append(l.Replies, a.ChatMessage())
 		}
-		if len(a.Tools) == 0 && !a.Reasoned() { // all white space is the model's, and a word may be one token with or without it
+		// In a plain answer all white space is the model's own, so try the untrimmed text first. The count would not
+		// reveal a wrong choice, because a word may be one token with or without a space.
+		if len(a.Tools) == 0 && !a.Reasoned() {
 			slices.Reverse(l.Replies)
 		}
 	}

@@ -43,7 +43,8 @@ func reply(w http.ResponseWriter, status int, v any) {
 	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }
 
-// mark writes one mark or a list of them, all or none.
+// mark writes one mark or a list of them, all or none. A mark is an event that the agent reports, such as a tool's
+// start.
 func (r *Recorder) mark(body []byte, ms float64) error {
 	body = bytes.TrimSpace(body)
 	if len(body) == 0 || body[0] != '[' {

@@ -19,8 +19,8 @@ const (
 	// Memory budgets, as multiples of that limit: for calls in flight, and for calls waiting for
 	// their token ids.
 	inFlightShare, queuedShare = 16, 8
-	// Journaling copies a call several times, so calls above largeCall bytes are written one at a
-	// time, and a single chunk of that size is not taped.
+	// Journaling copies a call several times, so calls above largeCall bytes are written one at a time. A response with
+	// a single chunk of that size gets no tape, which is its verbatim copy for playback.
 	largeCall = 4 << 20
 )
 
@@ -45,8 +45,8 @@ func (r *Recorder) hold(held *int, size int) bool {
 	return true
 }
 
-// readBody reads the body of a request, reserving its size in held. If it is too large, body
-// is nil and the request can still be read from its start.
+// readBody reads the body of a request, and reserves its size in held. If the body is too large, the result is nil, and
+// req.Body can still be read from its start.
 func (r *Recorder) readBody(req *http.Request, held *int) (body []byte, err error) {
 	if size := req.ContentLength; size >= 0 {
 		if !r.hold(held, int(min(size, math.MaxInt32))) {

@@ -25,8 +25,8 @@ type Output struct {
 	Path      string
 	RoutesDir string // as in [Finish]
 	PauseTool string // if set, replaces the [Options.PauseTool] of the recording
-	// Protect keeps a file at Path if the recording has no calls, or if only the recording is
-	// incomplete. The recording then goes beside it, to [Result.Path].
+	// Protect keeps an existing file at Path if the recording has no calls, or if the recording is incomplete and that
+	// file is not. The recording then goes beside the file, to [Result.Path].
 	Protect bool
 	// Begun, if set, receives a function that deletes the unfinished files.
 	Begun func(abort func() error)
@@ -37,7 +37,7 @@ type Output struct {
 // indexShare is roughly the share of the work that indexing the journal takes.
 const indexShare = 0.25
 
-// Finish is like [FinishContext]. Its memory follows the number of calls, not their size.
+// Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size.
 func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error) {
 	j, err := journal.Open(journalPath, func(share float64) { o.report(indexShare * share) })
 	if err != nil {
@@ -57,7 +57,7 @@ func (o Output) report(share float64) {
 	}
 }
 
-// write writes a recording's trace and its companions.
+// write writes a recording's trace, call log and expert ids as drafts, and publishes them once all are whole.
 func (o Output) write(j *journal.Journal, g *graph.Recording, format string, routes *expertWriter) (*Result, error) {
 	files, err := draft.New(o.Path)
 	if err != nil {

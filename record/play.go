@@ -136,8 +136,8 @@ func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, se
 	}
 }
 
-// keepOrder holds a response back until the calls that ran beside it have come, but no longer than it took. An
-// agent's next request depends on which of its sub-agents have ended.
+// keepOrder holds a response back until the agent has sent the calls that overlapped with it in the recording, but no
+// longer than the recorded call took. An agent's next request depends on the order in which its sub-agents end.
 func keepOrder(ctx context.Context, m *cassette.Match) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration((m.EndMs-m.StartMs)*1e6))
 	defer cancel()

@@ -39,11 +39,11 @@ type Recorder struct {
 	counts     Counts
 	calls      sync.WaitGroup                  // in flight
 	memory     budget                          // shared by the calls in flight
-	accepts    sync.Map                        // by ask: whether the server accepts the added fields
-	speaks     atomic.Pointer[dialect.Dialect] // the server that its responses have revealed, or nil
+	accepts    sync.Map                        // by ask: whether the server accepts those fields for token ids
+	speaks     atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
 	topK       atomic.Int64                    // experts per token, once inferred
 	survey     *survey                         // reads the server's configuration for the trace's header
-	traffic    context.Context                 // ends the calls in flight
+	traffic    context.Context                 // hangUp cancels it, to end the calls in flight
 	hangUp     context.CancelFunc
 	large      sync.Mutex // held while a large call is written
 	lossLogged sync.Once
@@ -207,8 +207,8 @@ func (r *Recorder) EndCalls(ctx context.Context) {
 	await(last, &r.survey.running)
 }
 
-// Close ends the recording. After [Recorder.EndCalls], it waits for missing token ids until ctx
-// ends, or for a second if it has. The remaining lookups stay in the journal, for [LookUp].
+// Close ends the recording. After [Recorder.EndCalls], it waits for missing token ids until ctx ends, or for a second
+// if ctx has ended already. The remaining lookups stay in the journal, for [LookUp].
 func (r *Recorder) Close(ctx context.Context) error {
 	r.EndCalls(ctx)
 	if ctx.Err() != nil {

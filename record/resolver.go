@@ -31,7 +31,7 @@ type resolver struct {
 	failed   []turn // vital lookups to try once more at the end
 	open     int    // lookups in the queue or under way
 	resident int    // lookups in memory
-	memory   int    // their bytes
+	memory   int    // the bytes of those lookups
 	closed   bool   // no more calls are accepted
 }
 
@@ -57,7 +57,7 @@ func (s *resolver) pending() int {
 	return s.open
 }
 
-// resolve queues a lookup. Without a tokenizer, it keeps a vital one for later.
+// resolve queues a lookup. If no tokenizer is available, it drops the lookup, or parks a vital one for a later attempt.
 func (s *resolver) resolve(l *lookup) {
 	t, possible := turn{lookup: l, header: l.header}, s.tokens.any()
 	if !possible && !l.Vital {
@@ -72,7 +72,7 @@ func (s *resolver) resolve(l *lookup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case t.lookup == nil && t.parked == nil: // the journal counts the loss
+	case t.lookup == nil && t.parked == nil: // parking failed, and the journal counts the loss
 	case possible:
 		s.queue, s.open = append(s.queue, t), s.open+1
 		s.wake.Signal()
@@ -108,7 +108,7 @@ func (s *resolver) next() (t turn, ok bool) {
 	return t, true
 }
 
-// work runs lookups until the resolver is closed. One that does not settle its call is parked for another attempt.
+// work runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another attempt.
 func (s *resolver) work() {
 	for t, ok := s.next(); ok; t, ok = s.next() {
 		settled := false
@@ -147,8 +147,9 @@ func (s *resolver) close(ctx context.Context) {
 	s.workers.Wait()
 }
 
-// take looks up a call's missing ids and writes them to the journal. It reports whether that settles
-// the call: not if the trace still cannot have it, nor if the lookup was cancelled.
+// take looks up a call's missing ids and writes them to the journal. It reports whether the call is settled, which
+// means that it needs no further attempt. A call stays unsettled if a length is still unknown or the lookup was
+// cancelled.
 func (s *resolver) take(t turn) (settled bool) {
 	l := t.lookup
 	if l == nil {
@@ -168,11 +169,12 @@ func (s *resolver) take(t turn) (settled bool) {
 		s.tellLoss()
 		return false
 	}
-	if !fresh && t.parked == nil {
+	if !fresh && t.parked == nil { // a parked lookup needs a line even without new ids, to mark it as settled
 		return true
 	}
 	k, coded := s.r.deltas, l.Known
-	if l.Known.InputFrom == "" && found.inputFrom != "" { // else its encoding stays; other calls may extend it
+	// A prompt that the journal has already keeps its encoding, because later calls may be stored relative to it.
+	if l.Known.InputFrom == "" && found.inputFrom != "" {
 		coded = *k.ids(&found)
 	}
 	coded.Seq = l.Seq
@@ -184,7 +186,8 @@ func (s *resolver) take(t turn) (settled bool) {
 	return true
 }
 
-// tellLoss logs that a lookup left a call without its lengths. After the recording, its result says so.
+// tellLoss logs that a lookup left a call without its lengths, but only while traffic passes. Later the [Result] says
+// so.
 func (s *resolver) tellLoss() {
 	if s.r.traffic.Err() == nil && s.r.proxy != nil {
 		s.r.lose(uncounted)

@@ -24,7 +24,7 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 	c.status = resp.StatusCode
 	c.pending, c.events = buffers.Get()[:0], parsers.Get().(*sse.Parser)
 	c.stream = isStream(resp)
-	c.lossy = c.stream && resp.Header.Get(dialect.LossyHeader) != ""
+	c.lossy = c.stream && resp.Header.Get(dialect.LossyHeader) != "" // LiteLLM drops the chunks without text
 	c.coding = codingOf(resp.Header)
 	c.tape.Type = resp.Header.Get("Content-Type")
 	c.tape.Retry = retryOf(resp)
@@ -32,6 +32,7 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 		c.giveUp()
 	}
 	body := &tappedBody{body: resp.Body, call: c, ctx: resp.Request.Context(), left: resp.ContentLength}
+	// SGLang returns ids in an extra event. If only the recorder asked for them, the client must not see that event.
 	c.hides = c.stream && c.coding == "" && resp.ContentLength < 0 && c.added.causesEvent()
 	if c.hides {
 		return readCloser{&eventFilter{in: bufio.NewReader(body), removes: c.isExtension}, body}
@@ -51,8 +52,8 @@ type tappedBody struct {
 	left int64 // remaining Content-Length; negative if unknown
 }
 
-// Read forwards the next chunk and parses the previous one, which the client already has. The last
-// chunk waits for the journal, so a call whose client has the whole response survives a kill.
+// Read forwards the next chunk and parses the previous one, which the client already has, so parsing delays no chunk.
+// Only the last chunk is held until the call is in the journal, so a call that the client has in full survives a kill.
 func (w *tappedBody) Read(p []byte) (int, error) {
 	c := w.call
 	c.parsePending()
@@ -137,7 +138,7 @@ func (c *call) event(name, data []byte) {
 	}
 }
 
-// forTape returns data as the tape stores it; ok is false if the response is not taped.
+// forTape returns data as it is stored on the tape, the response's copy for playback. ok is false if there is no tape.
 func (c *call) forTape(data []byte) (kept []byte, ok bool) {
 	if c.untaped || c.r.opts.Redact {
 		return nil, false
@@ -149,8 +150,8 @@ func (c *call) forTape(data []byte) (kept []byte, ok bool) {
 	return kept, !c.untaped
 }
 
-// trimmed replaces long lists that the client did not request with null. They would repeat the
-// whole context in every call's tape.
+// trimmed replaces long lists of token and expert ids with null if the recorder added fields to ask for them. Such
+// lists would repeat the whole context in every call's tape.
 func (c *call) trimmed(data []byte) []byte {
 	const long = 16 << 10
 	for _, path := range []string{"prompt_token_ids", "choices.0.prompt_token_ids", "choices.0.routed_experts", dialect.Extension} {
@@ -167,7 +168,7 @@ func (c *call) trimmed(data []byte) []byte {
 // parseBuffered parses a non-streaming or compressed response once it is complete. All chunks of a
 // compressed stream get its end time.
 func (c *call) parseBuffered() {
-	if c.inflated < 0 {
+	if c.inflated < 0 { // the decompressed request was too large
 		c.giveUp()
 	}
 	if len(c.whole) > 0 {

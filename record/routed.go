@@ -11,8 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// experts stores the returned expert ids in the blob file, skipping positions before from, which
-// other calls have stored. routed is the length of the prefix that now has ids.
+// experts stores the MoE expert ids of a response in the blob file, one row for each token position. It skips the
+// positions before from, which earlier calls have stored. prompt and output are the call's lengths. routed is the
+// number of leading positions whose experts are now known; the first unknown position, a hole, ends them.
 func (c *call) experts(from, prompt, output int) (stored *journal.Experts, routed int) {
 	hasExperts := len(c.reply.Experts) > 0 || c.reply.FlatExperts != ""
 	if !hasExperts || c.request == nil {
@@ -48,7 +49,7 @@ func (c *call) table(prompt, output int) (*experts.Table, error) {
 	if first < 0 { // the client asked for the prompt's last position
 		first = max(0, prompt-1)
 	}
-	if c.reply.FlatExperts == "" {
+	if c.reply.FlatExperts == "" { // vLLM sends arrays with a shape, and SGLang a flat list
 		return experts.Join(c.reply.Experts, first, prompt)
 	}
 	r := c.r
@@ -58,7 +59,7 @@ func (c *call) table(prompt, output int) (*experts.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	const enough = 8 // positions; fewer may suggest too large a group
+	const enough = 8 // positions; from fewer, too many experts per token may be inferred
 	if known == 0 && rest.Rows >= enough && r.topK.CompareAndSwap(0, int64(rest.TopK)) {
 		r.opts.Log(fmt.Sprintf("expert ids come without a shape and are read as %d in each of %d layers; --experts-per-token corrects that", rest.TopK, rest.Layers))
 	}
@@ -69,8 +70,8 @@ func (c *call) table(prompt, output int) (*experts.Table, error) {
 	return all, all.Fill(rest, first, all.Rows)
 }
 
-// dropImpossible turns the choices that no router can make into holes. It returns how many rows from
-// a position on have lost an id.
+// dropImpossible turns impossible choices, in which one layer names an expert twice, into holes. It returns how many
+// rows from a position on have lost an id.
 func dropImpossible(t *experts.Table, from int) (rows int) {
 	after := t.Slice(from, t.Rows)
 	before := *after

@@ -53,7 +53,7 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	c := r.begin(api, req, body, session)
 	// The proxy panics to abort a response, and the call must still end.
 	defer c.end()
-	if body == nil {
+	if body == nil { // too large to record, so it is streamed through
 		_ = http.NewResponseController(w).EnableFullDuplex() // as in forward
 	} else {
 		setBody(req, c.requestIDs(req, body))

@@ -27,8 +27,8 @@ type tables struct {
 	cancel  <-chan struct{} // closed to stop waiting
 	read    []string        // files used in the trace
 	missed  int             // finished calls without a file
-	hurried bool            // cancel has ended the wait for one
-	// impossible counts the dropped rows of each response.
+	hurried bool            // cancel ended the wait for a file
+	// impossible counts, for each response, the rows that were dropped because they named an expert twice.
 	impossible map[string]int
 }
 

@@ -23,8 +23,8 @@ type requestKind struct {
 // fields returns the request fields that make a server return ids and experts for this kind.
 func (k requestKind) fields(d *dialect.Dialect) []string { return d.Ask(k.api == wire.Chat, k.stream) }
 
-// widest returns the most fields of any server that include the common one. They stand in while the
-// server is unknown, so that its first calls keep their experts.
+// widest returns the longest list of fields of any known server that includes the common field, return_token_ids. The
+// recorder sends these while the server is unknown, so that the first calls get their expert ids too.
 func (k requestKind) widest() (most []string) {
 	for _, d := range dialect.All {
 		if fields := k.fields(d); len(fields) > len(most) && slices.Contains(fields, dialect.ReturnTokenIDs) {
@@ -34,8 +34,8 @@ func (k requestKind) widest() (most []string) {
 	return most
 }
 
-// ask is a set of the fields that ask for ids and experts, in one kind of request. The recorder remembers for each
-// whether the server accepts it.
+// ask is a set of request fields that make a server return token ids and experts, for one kind of request. The recorder
+// remembers for each ask whether the server accepts it.
 type ask struct {
 	requestKind
 	names string
@@ -58,12 +58,12 @@ func (c *call) requestIDs(req *http.Request, body []byte) []byte {
 		return body
 	}
 	kind := requestKind{c.api, gjson.GetBytes(body, "stream").Bool()}
-	can := r.server.read(req.Context(), callWait)
+	can := r.server.read(req.Context(), callWait) // what the server's OpenAPI document lists
 	if can.asks[kind] == nil && !can.pending && r.opts.Ask == AskAuto {
 		return body
 	}
-	likely, speaks := can.asks[kind], r.speaks.Load()
-	if likely == nil && speaks == nil { // the description is missing or late, and no response has shown the server
+	likely, speaks := can.asks[kind], r.speaks.Load() // speaks is the kind of server, if a response has shown it
+	if likely == nil && speaks == nil {
 		likely = kind.widest()
 	}
 	// Take the first set of fields that the server has not refused, from the most to the least specific.
@@ -110,7 +110,8 @@ func has(body []byte, field string) bool {
 	return bytes.Contains(body, []byte(`"`+field+`"`)) && gjson.GetBytes(body, field).Exists()
 }
 
-// causesEvent reports whether only the added fields make a stream end with [dialect.Extension].
+// causesEvent reports whether the added fields, and none of the client's own, make SGLang end a stream with an extra
+// event for its member [dialect.Extension].
 func (a *addition) causesEvent() bool {
 	if a == nil {
 		return false
@@ -120,8 +121,8 @@ func (a *addition) causesEvent() bool {
 	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) && !slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
 }
 
-// isExtension reports whether text starts the event that has [dialect.Extension] and no choices, or what
-// LiteLLM leaves of it.
+// isExtension reports whether text starts that extra event, which has [dialect.Extension] and no choices. Behind
+// LiteLLM (c.lossy), any event without choices and without usage is taken for what remains of it.
 func (c *call) isExtension(text []byte) bool {
 	text = text[:min(len(text), 1<<10)]
 	holds := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }
@@ -138,8 +139,8 @@ type eventFilter struct {
 	removes  func(line []byte) bool
 	line     []byte // not yet returned
 	err      error
-	inside   bool // the last piece did not end its line
-	dropping bool // until the empty line that ends the event
+	inside   bool // the last read ended inside a long line
+	dropping bool // lines are dropped, up to the empty line that ends the event
 }
 
 // Read returns the whole lines that have arrived, and waits only if there are none.

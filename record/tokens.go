@@ -27,7 +27,8 @@ const (
 	tokenizeTimeout = 30 * time.Second
 )
 
-// tokenizers finds a finished call's ids using its server or the local tokenizer.
+// tokenizers finds the token ids of a finished call whose response had none, with the server's endpoints or the local
+// tokenizer. Tokenizing a text need not give the ids that the model saw, so they must match the server's counts.
 type tokenizers struct {
 	r       *Recorder
 	sources sync.Map // server endpoints, by path
@@ -87,8 +88,9 @@ func (t *tokenizers) conversation(c *lookup, request func(systemFirst bool) []by
 	return nil, ""
 }
 
-// output finds a response's ids, which must match the server's count if there is one. It tokenizes
-// the conversation with the response, to include the end token; failing that, the text alone.
+// output finds a response's ids, which must match the server's count if there is one. It first tokenizes the whole
+// conversation with the response and cuts the response out, which includes the end token. Failing that, it tokenizes
+// the response's text alone.
 func (t *tokenizers) output(c *lookup, prompt []uint32) (ids []uint32, from string) {
 	if t.asksLlamaCpp() {
 		if ids := (llamaLookup{t, c}).output(); ids != nil {
@@ -113,9 +115,9 @@ func (t *tokenizers) output(c *lookup, prompt []uint32) (ids []uint32, from stri
 	return nil, ""
 }
 
-// extractOutput cuts the response out of a tokenized conversation. The model generated the first
-// token of the template's ending, unless it hit a limit. It returns nil unless whole starts with
-// prompt.
+// extractOutput cuts the response out of whole, which is the prompt, the response and the ending that the chat template
+// appends. The ending's first token is the end token, which the model generated unless it hit its token limit. The
+// result is nil unless whole starts with prompt.
 func extractOutput(whole, prompt, ending []uint32, atLimit bool) []uint32 {
 	end := len(whole) - len(ending)
 	if !atLimit {

@@ -20,7 +20,7 @@ func (c *call) write() {
 	}
 	c.parseBuffered()
 	e := c.entry()
-	found := c.returned(e)
+	found := c.returned(e) // the token ids that came with the request or the response
 	if !c.r.opts.Redact {
 		e.Error = c.reply.Message
 		if len(c.tape.Pieces) > 0 || c.tape.Retry != (journal.Retry{}) {
@@ -41,12 +41,13 @@ func (c *call) write() {
 	outputTokens := cmp.Or(len(found.output), int(e.Output))
 	stored, routed := c.experts(k.routes(e.IDs), promptTokens, outputTokens)
 	e.Experts = stored
-	c.r.journal.Hide(c.secrets...) // other calls may have evicted them since
+	c.r.journal.Hide(c.secrets...) // again, since the journal remembers only the latest secrets
 	written := c.r.append(&journal.Entry{Call: e})
 	if written {
 		k.learn(e, &found, c.reply, routed)
 	}
 	c.tally(e, found)
+	// A complete response shows that the server is up, which kind it is, and that it accepts the added fields.
 	if e.Outcome == journal.Done {
 		c.r.survey.serverIsUp()
 		if d := c.reply.From; d != nil {
@@ -109,7 +110,7 @@ func (c *call) entry() *journal.Call {
 		StartMs: c.startMs, EndMs: max(c.lastMs, c.startMs), Status: c.status,
 		Response: a.ID, Finish: a.Finish, Input: a.PromptTokens, Output: a.OutputTokens, Cached: a.Cached,
 		ChunkMs: a.ChunkMs, ChunkIDs: a.IDsByChunk(), Metrics: a.Metrics, Corrected: a.Corrected, Hidden: a.Hidden(),
-		Unchecked: c.lossy && a.HasIDs() && a.OutputTokens < 0,
+		Unchecked: c.lossy && a.HasIDs() && a.OutputTokens < 0, // LiteLLM may have dropped ids, and no count would show it
 	}
 	if c.lastMs == 0 { // no response; the call ended when the client disconnected
 		e.EndMs = c.r.now()
@@ -164,7 +165,7 @@ func (c *call) outcome() (outcome, reason string) {
 		return journal.Failed, a.Failure
 	case a.Ended:
 		return journal.Done, ""
-	case c.done:
+	case c.done: // the body ended, but the response was not complete
 		return journal.Failed, "broken_off"
 	}
 	return journal.Cancelled, ""
@@ -187,6 +188,8 @@ func (c *call) returned(e *journal.Call) (found ids) {
 	if e.Input >= 0 && found.inputFrom != "" && len(found.input) != int(e.Input) {
 		found.input, found.inputFrom = nil, ""
 	}
+	// Choices is 0 for a single choice. With several, the count covers all of them and cannot check the first one's
+	// ids.
 	if e.Output >= 0 && e.Choices == 0 && found.outputFrom != "" && len(found.output) != int(e.Output) {
 		found.output, found.outputFrom = nil, ""
 	}
