@@ -211,9 +211,9 @@ func (b *builder) addInferred(it *item) {
 	b.put(it)
 }
 
-// newUser reports whether the conversation now has a user message after the response to the conversation before. The
-// evidence that links the two says where the new messages begin: after the last assistant message if the history was
-// edited (Repeated), at the start if the server holds the history (Response), and otherwise after before's messages.
+// newUser reports whether the second conversation has a user message after the response to the first. The evidence that
+// links the two says where the new messages begin: after the last assistant message if the history was edited
+// (Repeated), at the start if the server holds the history (Response), and otherwise after the first one's messages.
 func newUser(before, now *journal.Talk, evidence string) bool {
 	known := 0
 	if evidence == Repeated {
