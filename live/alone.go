@@ -2,7 +2,6 @@ package live
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/reprise-sim/reprise/workload"
@@ -45,9 +44,7 @@ func (r *Replay) measureAlone(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	l.encodeFirst()
-	r.clock.restart()
-	err = errors.Join(l.run(ctx), l.close())
+	err = r.runUnmeasured(ctx, l, "the run of each task alone")
 	if failed := l.collector.failures.Calls; err == nil && failed > 0 {
 		return fmt.Errorf("slowdown: %s failed while the tasks ran alone, so their times are unknown: replay without that SLO to see why, or add --retries", calls(failed))
 	}

@@ -60,6 +60,9 @@ func (r *Repetition) examine() {
 		}
 		f.Add("warm_cache", "The cache was warm: %s found at least %d cached tokens that this run had not sent; %s.", calls(r.Warm.Calls), r.Warm.Tokens, advice)
 	}
+	if r.drafts != nil {
+		r.drafts.Examine(f, "The server")
+	}
 	if t := r.Fidelity.Text; t != nil {
 		f.Add("text_prompts", "The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.", calls(t.Calls), t)
 	}

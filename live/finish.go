@@ -194,6 +194,7 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	}
 	one.Info.Interrupted = one.Summary.Accounting.Unfinished+one.Summary.Accounting.NotReleased > 0
 	one.Notes = append(one.Notes, fromJournal)
+	one.drafts = p.draftsOf(b, counts{})
 	if h.damage.Lines != nil {
 		one.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
 	}

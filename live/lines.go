@@ -31,6 +31,7 @@ type callLine struct {
 	Finish      string             `json:"finish_reason"`
 	Usage       *wire.Usage        `json:"usage"`
 	Server      *wire.ServerTimes  `json:"metrics"`
+	Accepted    *int32             `json:"accepted_drafts,omitempty"`
 	Differences []force.Difference `json:"differences,omitempty"`
 }
 
@@ -80,6 +81,7 @@ func lineOf(f *activeCall, a *wire.Answer, status metrics.Status, reason string,
 		DueMs: number(f.ReadyMs), SendMs: number(a.SendMs), WrittenMs: number(a.WrittenMs),
 		FirstByteMs: number(a.FirstByteMs), LastByteMs: number(a.LastByteMs),
 		Reused: a.Reused, Chunks: a.Chunks, IDs: a.IDs, Finish: a.Finish, Usage: a.Usage, Server: a.Times,
+		Accepted: a.AcceptedDrafts,
 	}
 	if line.IDs == nil {
 		line.IDs = []int32{}

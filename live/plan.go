@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/results/drafts"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/workload"
@@ -28,6 +29,8 @@ type plan struct {
 	Load     *metrics.Load    `json:",omitempty"` // the load that was asked for
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // written by versions without findings
+	// EarlierDrafts has the earlier passes of the servers over the same work.
+	EarlierDrafts []drafts.Earlier `json:",omitempty"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }
@@ -44,7 +47,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
 	p := plan{
 		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(),
-		Findings: r.findings, Classes: r.classes, Alone: r.alone,
+		Findings: r.findings, Classes: r.classes, Alone: r.alone, EarlierDrafts: r.earlier,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming},
 	}
 	p.Trace = report.Summary

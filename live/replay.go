@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/results/drafts"
 	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/live/force"
@@ -77,6 +78,7 @@ type Replay struct {
 	routes   *routeTables       // nil unless experts are forced
 	alone    workload.Makespans // each task's time without other load; nil unless the SLO bounds the slowdown
 	classes  map[string]int     // see [metrics.Setup]
+	earlier  []drafts.Earlier   // the passes of the servers over the work, up to the first repetition
 
 	policy       *rundir.Policy // nil without a policy program
 	largestFirst []bool         // by server: it serves the largest priority first; only if the program gives priorities
@@ -191,6 +193,7 @@ func (r *Replay) complete(ctx context.Context, all []*probe.Capabilities) (err e
 		}
 		r.onAbort(r.routes.sweep)
 	}
+	r.recallRecording(ctx)
 	if r.options.Resume && r.options.Out != "" {
 		return r.resume()
 	}

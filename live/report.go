@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 
+	"github.com/reprise-sim/reprise/internal/results/drafts"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -16,21 +17,22 @@ const (
 
 // liveFile is live.json.
 type liveFile struct {
-	Schema   string     `json:"schema"`
-	Version  int        `json:"version"`
-	Faithful bool       `json:"faithful"`
-	Force    string     `json:"force"`
-	Exact    string     `json:"exact"` // the fidelity level, if no call differs
-	Fidelity Fidelity   `json:"fidelity"`
-	Failures Failures   `json:"failures"`
-	Tools    ToolRuns   `json:"tools"`
-	Lag      Lag        `json:"lag"`
-	Servers  []liveView `json:"servers"`
-	Valid    bool       `json:"valid"` // the client kept up
-	Client   Client     `json:"client"`
-	Warm     WarmCache  `json:"warm_cache"`
-	Astray   []string   `json:"astray,omitempty"`
-	Notes    []string   `json:"notes,omitempty"`
+	Schema   string      `json:"schema"`
+	Version  int         `json:"version"`
+	Faithful bool        `json:"faithful"`
+	Force    string      `json:"force"`
+	Exact    string      `json:"exact"` // the fidelity level, if no call differs
+	Fidelity Fidelity    `json:"fidelity"`
+	Failures Failures    `json:"failures"`
+	Tools    ToolRuns    `json:"tools"`
+	Lag      Lag         `json:"lag"`
+	Servers  []liveView  `json:"servers"`
+	Valid    bool        `json:"valid"` // the client kept up
+	Client   Client      `json:"client"`
+	Warm     WarmCache   `json:"warm_cache"`
+	Drafts   *drafts.Run `json:"drafts,omitempty"`
+	Astray   []string    `json:"astray,omitempty"`
+	Notes    []string    `json:"notes,omitempty"`
 }
 
 // liveView is a server in live.json.
@@ -45,7 +47,7 @@ type liveView struct {
 func (r *Repetition) write(d *rundir.Draft, dir string, p plan, counters []*probe.Counters) error {
 	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: p.Info.Live.Force, Exact: p.Exact,
 		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,
-		Valid: r.Invalid() == nil, Client: r.Client, Warm: r.Warm, Astray: r.Astray, Notes: r.Notes}
+		Valid: r.Invalid() == nil, Client: r.Client, Warm: r.Warm, Drafts: r.drafts, Astray: r.Astray, Notes: r.Notes}
 	for i, c := range p.Servers {
 		out.Servers = append(out.Servers, liveView{c.URL, c.About, counters[i]})
 	}

@@ -135,7 +135,7 @@ func load(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	one := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: f.Fidelity, Failures: f.Failures, Tools: f.Tools, Lag: f.Lag,
-		Tasks: tasks, Astray: f.Astray, Dir: dir, Warm: f.Warm, Client: f.Client, Notes: f.Notes}
+		Tasks: tasks, Astray: f.Astray, Dir: dir, Warm: f.Warm, drafts: f.Drafts, Client: f.Client, Notes: f.Notes}
 	if run.Summary.Findings == nil { // older versions stored none
 		run.Summary.Findings = olderNotes(f.Notes)
 		one.examine()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/results/drafts"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -39,7 +40,8 @@ type Repetition struct {
 	Client   Client
 	Notes    []string // how the run was recovered, and the texts of the findings that no other field shows
 
-	coldFlag string // the flag that a server needs for a cold cache, if any
+	coldFlag string      // the flag that a server needs for a cold cache, if any
+	drafts   *drafts.Run // nil if no server has counted them
 }
 
 // Faithful reports whether every offered call matched the recording.
@@ -106,13 +108,16 @@ func (r *Replay) warmUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.encodeFirst()
-	r.clock.restart()
-	return errors.Join(l.run(ctx), l.close())
+	return r.runUnmeasured(ctx, l, "the warm-up")
 }
 
 // repeat runs repetition i, from 1. If only writing fails, it returns the results with the error.
 func (r *Replay) repeat(ctx context.Context, i int) (one *Repetition, err error) {
+	defer func() {
+		if i == 1 && one != nil && one.drafts != nil {
+			r.earlier = append(r.earlier, drafts.Earlier{In: "the first repetition", Count: one.drafts.Count})
+		}
+	}()
 	if kept := r.folders.kept[i]; kept != nil {
 		return kept, nil
 	}
@@ -204,6 +209,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 		one.Lag.PolicyMs = l.routingMs
 	}
 	r.addCounts(one.Summary, c)
+	one.drafts = p.draftsOf(b, c)
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
 	// A journal's events cannot give the driver's findings, so those are logged as well.

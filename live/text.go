@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/drafts"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -82,6 +83,9 @@ func (r *Repetition) lines() []string {
 		v.ForcedTokens, v.VerifiedTokens, v.PlannedTokens, r.outcomes(), v.PlannedCalls)}
 	if v.PlannedExperts > 0 {
 		lines = append(lines, fmt.Sprintf("experts: %d choices forced and %d verified of %d planned", v.ForcedExperts, v.VerifiedExperts, v.PlannedExperts))
+	}
+	if d := r.drafts; d != nil && d.Accepted > 0 {
+		lines = append(lines, fmt.Sprintf("drafts: %d of %d output tokens were accepted drafts (%s)", d.Accepted, d.Outputs, human.Percent(d.Share())))
 	}
 	if r.Tools.Run > 0 {
 		lines = append(lines, r.Tools.String())
@@ -209,6 +213,7 @@ func (r *Result) MarshalJSON() ([]byte, error) {
 		Valid    bool             `json:"valid"`
 		Client   Client           `json:"client"`
 		Warm     WarmCache        `json:"warm_cache"`
+		Drafts   *drafts.Run      `json:"drafts,omitempty"`
 		Warnings []string         `json:"warnings,omitempty"`
 	}
 	out := struct {
@@ -221,7 +226,7 @@ func (r *Result) MarshalJSON() ([]byte, error) {
 		out.Repetitions = append(out.Repetitions, repetition{
 			Faithful: one.Faithful(), Summary: one.Summary, Fidelity: one.Fidelity, Failures: one.Failures,
 			Tools: one.Tools, Lag: one.Lag, Dir: one.Dir, Valid: one.Invalid() == nil,
-			Client: one.Client, Warm: one.Warm, Warnings: one.warnings(),
+			Client: one.Client, Warm: one.Warm, Drafts: one.drafts, Warnings: one.warnings(),
 		})
 	}
 	return json.Marshal(out)

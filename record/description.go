@@ -112,6 +112,11 @@ func (d *description) fetch() (caps *capabilities, retryAt time.Time) {
 func (r *Recorder) get(page string) (text []byte, status int, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, describeTimeout)
 	defer cancel()
+	return r.getWithin(ctx, page)
+}
+
+// getWithin is [Recorder.get] with the caller's deadline.
+func (r *Recorder) getWithin(ctx context.Context, page string) (text []byte, status int, err error) {
 	path, query, _ := strings.Cut(page, "?")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.upstream(path).String(), nil)
 	if err != nil {

@@ -97,7 +97,7 @@ func (o Output) writeBoth(path string, j *journal.Journal, g *graph.Recording, r
 	go func() { logged <- writeCalls(path+CallsSuffix, j, g, r, written) }()
 	date, _, _ := strings.Cut(j.Start.Started, "T")
 	h := trace.Header{
-		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Date: date,
+		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Drafts: g.Drafts, Date: date,
 		Source:     trace.Origin{Format: format, Digest: j.Digest},
 		Incomplete: strings.Join(r.Incomplete, "; "), Doubt: g.Doubt, Prioritized: j.Prioritized(),
 	}

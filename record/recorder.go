@@ -43,7 +43,8 @@ type Recorder struct {
 	speaks     atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
 	topK       atomic.Int64                    // experts per token, once inferred
 	survey     *survey                         // reads the server's configuration for the trace's header
-	traffic    context.Context                 // hangUp cancels it, to end the calls in flight
+	drafts     draftCounts
+	traffic    context.Context // hangUp cancels it, to end the calls in flight
 	hangUp     context.CancelFunc
 	large      sync.Mutex // held while a large call is written
 	lossLogged sync.Once
@@ -216,9 +217,10 @@ func (r *Recorder) Close(ctx context.Context) error {
 		defer cancel()
 		ctx = last
 	}
+	accepted := r.acceptedDrafts(ctx)
 	r.ids.close(ctx)
 	r.deltas.close()
-	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil}})
+	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil, Drafts: accepted}})
 	return r.journal.Close()
 }
 

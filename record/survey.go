@@ -41,6 +41,9 @@ func (s *survey) fetch() bool {
 			return false
 		}
 		info.Read(page, text)
+		if page == "/metrics" {
+			s.r.drafts.start(text)
+		}
 		if text != nil || i == 0 {
 			s.r.append(&journal.Entry{Server: info.Server()})
 		}

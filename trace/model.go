@@ -225,6 +225,8 @@ type Header struct {
 	Reading     Reading
 	// Server describes the recorded server. It is nil if unknown or if the files disagree.
 	Server *Server
+	// Drafts is nil unless the trace is one recording, whose server counted its draft tokens.
+	Drafts *Drafts
 	// Date is the day on which a recording began, as YYYY-MM-DD in UTC; "" if unknown.
 	Date string
 }

@@ -71,7 +71,7 @@ func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
 	return true, f.add(at, &h)
 }
 
-var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "date", "incomplete", "doubt", "text_only", "rows"}
+var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "rows"}
 
 // readHeader returns a header and the number of rows that it states, or 0.
 func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
@@ -105,6 +105,8 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 			h.TextOnly = s.Bool(wantBool)
 		case "server":
 			h.Server = readServer(s)
+		case "drafts":
+			h.Drafts = readDrafts(s)
 		case "date":
 			h.Date = string(s.Text(wantText))
 		case "incomplete":

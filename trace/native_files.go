@@ -44,6 +44,9 @@ func (f *nativeFiles) add(at Place, h *Header) error {
 	if !slices.Equal(f.shared.Server.encoded(), h.Server.encoded()) {
 		f.shared.Server = nil
 	}
+	if !slices.Equal(f.shared.Drafts.encoded(), h.Drafts.encoded()) {
+		f.shared.Drafts = nil
+	}
 	if source := h.Source.Digest; f.prefixes[source] == "" {
 		f.prefixes[source] = fmt.Sprintf("file%d:", at.File.number+1)
 	}

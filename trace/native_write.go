@@ -88,6 +88,7 @@ func (w *Writer) begin() error {
 	}
 	w.line.Optional("date", h.Date)
 	w.line.Raw("server", h.Server.encoded())
+	w.line.Raw("drafts", h.Drafts.encoded())
 	w.line.Optional("incomplete", h.Incomplete)
 	w.line.Optional("doubt", h.Doubt)
 	if h.TextOnly {

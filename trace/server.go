@@ -30,6 +30,31 @@ type Parallel struct {
 	Expert   int `json:"expert,omitempty"`
 }
 
+// Drafts counts the speculative decoding of a recording. A replay on the same server that accepts more draft tokens
+// shows that the server has learnt the outputs.
+type Drafts struct {
+	Server   string `json:"server"`          // a digest that identifies the server's process
+	Accepted int64  `json:"accepted_tokens"` // the output tokens that were accepted drafts
+	Outputs  int64  `json:"output_tokens"`
+}
+
+// readDrafts parses the header's "drafts" field.
+func readDrafts(s *jsonrow.Scanner) (d *Drafts) {
+	if raw := s.Raw(); json.Unmarshal(raw, &d) != nil || d != nil && min(d.Accepted, d.Outputs) < 0 {
+		s.Fail("", jsonrow.Excerpt(raw), "an object with server, and the counts accepted_tokens and output_tokens")
+	}
+	return d
+}
+
+// encoded returns d as JSON, or nil if d is nil.
+func (d *Drafts) encoded() json.RawMessage {
+	if d == nil {
+		return nil
+	}
+	text, _ := json.Marshal(d) // a text and numbers cannot fail
+	return text
+}
+
 // readServer parses the header's "server" field.
 func readServer(s *jsonrow.Scanner) (server *Server) {
 	if raw := s.Raw(); json.Unmarshal(raw, &server) != nil {

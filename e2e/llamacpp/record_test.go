@@ -24,6 +24,12 @@ const chat = "/v1/chat/completions"
 
 // record sends one request through a recorder, and returns the ids in the trace.
 func (s server) record(t *testing.T, path string, request object) (prompt, output []uint32) {
+	call := linesOf(t, s.recording(t, path, request))[1]
+	return idsOf(call.Get("input.tokens")), idsOf(call.Get("output.tokens"))
+}
+
+// recording sends one request through a recorder, and returns the path of the trace.
+func (s server) recording(t *testing.T, path string, request object) string {
 	address, out := "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "trace.jsonl")
 	cmd := exec.CommandContext(t.Context(), "reprise", "record", "--upstream", string(s), "--listen", address, "--out", out)
 	expect.NoError(t, cmd.Start())
@@ -34,8 +40,7 @@ func (s server) record(t *testing.T, path string, request object) (prompt, outpu
 	recorder.post(t, path, request)
 	expect.NoError(t, cmd.Process.Signal(os.Interrupt))
 	expect.NoError(t, cmd.Wait())
-	call := linesOf(t, out)[1]
-	return idsOf(call.Get("input.tokens")), idsOf(call.Get("output.tokens"))
+	return out
 }
 
 func linesOf(t *testing.T, path string) (lines []gjson.Result) {

@@ -48,6 +48,7 @@ func TestLlamaCpp(t *testing.T) {
 			if model == "tiny" {
 				t.Run("without a budget too", s.withoutBudget(t).survivesOddOutputs)
 				t.Run("tool calls get ids", s.recordsToolCalls)
+				t.Run("learnt outputs get no verdict", func(t *testing.T) { s.noticesLearning(t, folder) })
 				t.Run("the guide", s.walksTheGuide)
 				t.Run("repeatability", s.repeatsTheExperiment)
 			}
@@ -78,10 +79,11 @@ func freePort(t *testing.T) string {
 	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }
 
-func start(t *testing.T, folder, model string) server {
+func start(t *testing.T, folder, model string, flags ...string) server {
 	port := freePort(t)
 	cmd := exec.CommandContext(t.Context(), filepath.Join(folder, "env/bin/llama-server"), "-m", filepath.Join(folder, model+".gguf"),
 		"--alias", model, "--host", "127.0.0.1", "--port", port, "-t", "1", "-c", "4096", "--cache-ram", "0", "--offline", "--no-webui", "--metrics")
+	cmd.Args = append(cmd.Args, flags...)
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	cmd.Env = append(os.Environ(), "OMP_NUM_THREADS=1", "MKL_NUM_THREADS=1")

@@ -26,6 +26,8 @@ type Answer struct {
 	Usage   *Usage  // nil if missing
 	Times   *ServerTimes
 	Experts string // routed_experts, a base64 .npy file; "" if missing
+	// AcceptedDrafts counts the output tokens that were accepted drafts; nil if the response does not say.
+	AcceptedDrafts *int32
 
 	Failure *Failure // nil if the response is complete
 

@@ -36,6 +36,9 @@ func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 	if r.Experts != "" {
 		a.FlatExperts = r.Experts
 	}
+	if r.Drafted {
+		a.AcceptedDrafts = new(r.Accepted)
+	}
 	if r.Timed {
 		a.Times = &ServerTimes{
 			QueueMs: optional.Finite(r.QueueMs), PrefillMs: optional.Finite(r.PrefillMs), DecodeMs: optional.Finite(r.DecodeMs),

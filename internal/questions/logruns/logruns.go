@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -32,6 +34,7 @@ type TempError struct{ error }
 // Open is [runs.OpenGroups] for paths that may be logs.
 func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	names := map[string]string{} // by their folders
+	prefixHits := map[string]*float64{}
 	replaced := make([][]string, len(paths))
 	for g, group := range paths {
 		for _, path := range group {
@@ -51,6 +54,10 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 				if err != nil {
 					return nil, err
 				}
+				prefixHits[dir], err = prefixHitRatio(s)
+				if err != nil {
+					return nil, err
+				}
 				names[dir] = s.Name
 				replaced[g] = append(replaced[g], dir)
 			}
@@ -58,11 +65,24 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	}
 	groups, err := runs.OpenGroups(replaced, want)
 	for _, r := range slices.Concat(groups...) {
+		r.PrefixHitRatio = prefixHits[r.Dir]
 		if name, ok := names[r.Dir]; ok {
 			r.Name = logName(name, slices.AppendSeq(slices.Concat(paths...), maps.Values(names)))
 		}
 	}
 	return groups, err
+}
+
+// prefixHitRatio returns [runs.Run].PrefixHitRatio.
+func prefixHitRatio(s *measured.Source) (*float64, error) {
+	if s.Trace == nil {
+		return nil, nil
+	}
+	if about := rundir.TraceOf(s.Trace); !about.Recording || optional.Or(about.RecordedHitRatio, 0) > 0 {
+		return nil, nil
+	}
+	ratio, err := transform.ReuseOf(s.Trace)
+	return &ratio, err
 }
 
 // IsCallLog reports whether a path is the file that the recorder leaves beside one of the recordings of a side,

@@ -52,6 +52,8 @@ type run struct {
 	paired  int     // requests that have such a row
 	tasks   []runs.Task
 	facts   []fact
+	// hitsByPrefixes is set if the prefixes that its prompts share stand for its cached tokens.
+	hitsByPrefixes bool
 	// figures holds the value of each figure, and its draws under Stretches.
 	figures map[variant]stats.Drawn
 }
@@ -110,6 +112,7 @@ func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
 	}
 	c.settle()
 	c.infinite = o.Failures == FailuresInfinite || o.Failures != FailuresIgnore && slices.ContainsFunc(c.all, (*run).hasFailures)
+	c.standInForCachedTokens()
 	c.chooseFigures()
 	if err := c.each(c.read); err != nil {
 		return nil, err
@@ -119,6 +122,7 @@ func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
 	c.weighWork()
 	c.chooseMethod(obstacle)
 	c.describeLogs()
+	c.weighDrafts()
 	if err := c.each(c.measure); err != nil {
 		return nil, err
 	}

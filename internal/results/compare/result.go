@@ -120,6 +120,8 @@ type Side struct {
 	Measured *metrics.Measurement `json:"measured"`
 	LessWork string               `json:"less_work,omitempty"` // how it did less than the other side, over all runs
 	Findings metrics.Findings     `json:"findings"`            // findings of all its runs
+	// DraftShare is the share of the output tokens of all its replays that were accepted drafts; nil if not known.
+	DraftShare *float64 `json:"accepted_draft_share,omitempty"`
 }
 
 // Difference is a property that differs between runs, with its value on each side.

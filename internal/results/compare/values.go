@@ -60,8 +60,11 @@ func (r *run) value(m *Measure) float64 {
 	if m.Key == attainment && !r.Targets().BoundsTasks() { // older summaries lack the key
 		return r.Attainment()
 	}
-	if m.Key == uncachedTokens {
-		return r.Figure(summarykey.TotalInputTokens) * (1 - r.Figure(cacheHitsPath))
+	switch m.Key {
+	case cacheHits:
+		return r.hitRatio()
+	case uncachedTokens:
+		return r.Figure(summarykey.TotalInputTokens) * (1 - r.hitRatio())
 	}
 	return r.Figure(m.Summary)
 }

@@ -32,6 +32,9 @@ type Run struct {
 	Live      gjson.Result // live.json; does not exist for a simulation
 	Requests  Table        // in order of arrival; empty if the run wrote no per_request.csv
 	Completed []bool       // by row of Requests
+	// PrefixHitRatio is the hit rate of an unlimited cache, for a recording that has no cached token. It is nil
+	// for any other run.
+	PrefixHitRatio *float64
 
 	unfinished string // what its folder lacks
 }

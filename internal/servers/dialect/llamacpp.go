@@ -42,6 +42,7 @@ const llamaSentencePiece, llamaBPE = 1, 2
 var llamaCold = &Member{"cache_prompt", "false"}
 
 // llamaTimings reads the last chunk's timings, which come unasked. prompt_n excludes the cached tokens.
+// draft_n_accepted is missing if nothing was drafted (result_timings::to_json).
 func llamaTimings(v gjson.Result, r *Reply) {
 	r.Counted = true
 	r.Prompt = -1
@@ -50,6 +51,8 @@ func llamaTimings(v gjson.Result, r *Reply) {
 	if computed := count(v.Get("prompt_n")); computed >= 0 && r.Cached >= 0 {
 		r.Prompt = int32(min(int64(computed)+int64(r.Cached), math.MaxInt32))
 	}
+	r.Drafted = true
+	r.Accepted = max(0, min(count(v.Get("draft_n_accepted")), r.Output))
 	r.Timed = true
 	r.QueueMs = math.NaN()
 	r.PrefillMs = number(v.Get("prompt_ms"))

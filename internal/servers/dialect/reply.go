@@ -20,6 +20,9 @@ type Reply struct {
 	// Counted is set if there are counts. They cover the response so far; −1 is unknown.
 	Counted                bool
 	Prompt, Output, Cached int32
+	// Drafted is set if the server says how many output tokens were accepted drafts.
+	Drafted  bool
+	Accepted int32
 	// Timed is set if there are times; NaN is unknown.
 	Timed                        bool
 	QueueMs, PrefillMs, DecodeMs float64

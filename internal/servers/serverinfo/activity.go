@@ -1,14 +1,11 @@
 package serverinfo
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"strings"
 
 	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
@@ -41,9 +38,7 @@ type Rank struct {
 
 // ReadActivity parses the page /metrics.
 func ReadActivity(text []byte) Activity {
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, _ := parser.TextToMetricFamilies(bytes.NewReader(text)) // keep whatever precedes an error
-	p := page(families)
+	p := page(ParseMetrics(text))
 	a := Activity{Known: true, Started: p.sum("process_start_time_seconds")}
 	for _, d := range dialect.All {
 		m := &d.Metrics

@@ -3,15 +3,12 @@
 package serverinfo
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"math"
 	"slices"
 	"strings"
 
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
@@ -82,8 +79,7 @@ func (i *Info) argument(name string, v gjson.Result) {
 // metrics reads vLLM's cache configuration from the labels of vllm:cache_config_info, whose
 // values are written as Python prints them, and counts its data-parallel engines.
 func (i *Info) metrics(text []byte) {
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, _ := parser.TextToMetricFamilies(bytes.NewReader(text)) // keep whatever precedes an error
+	families := ParseMetrics(text)
 	for _, m := range families["vllm:cache_config_info"].GetMetric() {
 		i.server.Engine = "vllm"
 		for _, label := range m.GetLabel() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -106,6 +107,7 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText("work differs", human.Join("; also ", Differences(r.Work[:shown]...), strings.Join(others, ", ")))
 	}
 	t.AddText("measured", windowsOf(r))
+	t.AddText("drafts", draftsOf(r))
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
 		t.AddText("lost requests", "count as infinitely slow in percentiles")
 	}
@@ -125,6 +127,20 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText("regression", broken)
 	}
 	return t
+}
+
+// draftsOf gives the share of accepted draft tokens on each side, unless neither had any.
+func draftsOf(r *compare.Result) string {
+	if optional.Or(r.Base.DraftShare, 0)+optional.Or(r.New.DraftShare, 0) == 0 {
+		return ""
+	}
+	share := func(s compare.Side) string {
+		if s.DraftShare == nil {
+			return "none reported"
+		}
+		return human.Percent(*s.DraftShare)
+	}
+	return "accepted, as a share of the output tokens: " + share(r.Base) + " → " + share(r.New)
 }
 
 // windowsOf names the measured times, unless both sides measure their whole runs.

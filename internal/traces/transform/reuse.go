@@ -33,6 +33,16 @@ func (r *Reuse) Add(t *trace.Task) {
 // Share returns the share so far, and false if no prompt had content.
 func (r *Reuse) Share() (float64, bool) { return float64(r.hits) / float64(r.blocks), r.blocks > 0 }
 
+// ReuseOf returns the reusable share of a trace, which is 0 if no prompt has content.
+func ReuseOf(t trace.Trace) (float64, error) {
+	r := NewReuse(t.Header())
+	err := trace.Each(t, func(task *trace.Task) error {
+		r.Add(task)
+		return nil
+	})
+	return float64(r.hits) / float64(max(1, r.blocks)), err
+}
+
 // CopiedReuse compares the prompt tokens that a cache without a limit would hold for a trace and for its copies.
 type CopiedReuse struct {
 	Recorded, Copied float64 // as shares of all

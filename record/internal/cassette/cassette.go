@@ -38,6 +38,8 @@ type Cassette struct {
 	told                  map[[2]uint64]bool // differences that a match has reported
 	fields                map[string]bool    // the names of the request fields that any recorded call has
 	dates                 recordedDates
+	// comparesRest is set if the recording has what [wire.Part].Rest stands for. A rebuilt response lacks that.
+	comparesRest bool
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
 	// Altered says how a call log differs from what the recorder wrote, if it does.
@@ -64,6 +66,8 @@ func (c *Cassette) add(one *call) {
 	for name := range one.fields {
 		c.fields[name] = true
 	}
+	c.comparesRest = !c.FromTrace && wire.KeepsForms(one.samplingVersion)
+	c.dropUnrecordedRest(&one.request)
 	k := one.keys()
 	one.ids = k.ids
 	one.sampling = k.sampling
@@ -124,6 +128,7 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time
 	}
 	// isBlind is set if the request continues a conversation on the server, but the recording does not say which.
 	isBlind := c.dropUnrecordedState(&asked) && (q.Previous != "" || q.Conversation != "")
+	c.dropUnrecordedRest(&asked)
 	k := asked.keys()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -177,6 +182,18 @@ func (c *Cassette) dropUnrecordedState(asked *request) (dropped bool) {
 		}
 	}
 	return dropped
+}
+
+// dropUnrecordedRest leaves only the text and the arguments of a request's responses, if the recording has no more.
+func (c *Cassette) dropUnrecordedRest(r *request) {
+	if c.comparesRest {
+		return
+	}
+	for _, m := range r.messages {
+		for _, p := range m {
+			p.Rest = 0
+		}
+	}
 }
 
 // unplayed returns the calls that are left: first those with these tool call ids, then those of the session.

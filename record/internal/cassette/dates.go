@@ -132,7 +132,7 @@ func (c calendar) remainder(d difference) (_ difference, differs bool) {
 	case got == nil || recorded == nil || got.Role != recorded.Role || got.Role == wire.Tool:
 		return d, true
 	case got.Role == wire.Assistant:
-		return d, c.backdate(got.Said(), recorded.Said()) != recorded.Said()
+		return d, got.Rest != recorded.Rest || c.backdate(got.Said(), recorded.Said()) != recorded.Said()
 	}
 	texts, recordedTexts := got.texts(), recorded.texts()
 	for i := range min(len(texts), len(recordedTexts)) {

@@ -46,11 +46,15 @@ func listDifferences(name string, got, recorded []placed) (all []difference) {
 		if !extra {
 			r, recorded = recorded[0], recorded[1:]
 		}
-		if extra || lacking || g.Digest != r.Digest || g.answers != r.answers {
+		if extra || lacking || !g.equals(r) {
 			all = append(all, difference{fmt.Sprint(name, " ", cmp.Or(g.number, r.number)), g.json(), r.json(), [2]*part{g.part, r.part}})
 		}
 	}
 	return all
+}
+
+func (p placed) equals(other placed) bool {
+	return p.Digest == other.Digest && p.Rest == other.Rest && p.answers == other.answers
 }
 
 // before reports whether p comes earlier than other, the next part of the other conversation, and so has no

@@ -183,7 +183,7 @@ func (r *request) keys() keys {
 	}
 	var task uint64
 	for _, p := range sequence(r.messages) {
-		content = add(add(content, p.Digest), p.answers)
+		content = add(add(add(content, p.Digest), p.Rest), p.answers)
 		ids = append(ids, strings.Join(p.Calls(), " ")...)
 		switch {
 		case p.Role == wire.Assistant:

@@ -27,6 +27,8 @@ type Recording struct {
 	Ended                     bool
 	Unrecorded                int      // requests to other endpoints
 	Notes                     []string // one-line warnings for the user
+	// Drafts counts the draft tokens that the server accepted; nil if that is not known.
+	Drafts *trace.Drafts
 	// Doubt says why the tasks may not be the jobs that ran; "" if nothing suggests that.
 	Doubt string
 	// Dropped counts the answered calls that are left out, by reason.
@@ -197,6 +199,7 @@ func (b *builder) decode() {
 		case e.End != nil:
 			b.lookedUp = !e.End.Hurried
 			r.Ended, r.Unrecorded = true, e.End.Unrecorded
+			r.Drafts = e.End.Drafts
 		}
 	}
 	// A call that began and has no end was in flight, unless a lost entry or a damaged line may have held its end.

@@ -313,9 +313,10 @@ type Lost struct {
 
 // End is the last line after a clean shutdown.
 type End struct {
-	Ms         float64 `json:"ms"`
-	Unrecorded int     `json:"unrecorded,omitempty"` // requests forwarded to other endpoints
-	Hurried    bool    `json:"hurried,omitempty"`    // the time for looking up token ids ran out
+	Ms         float64       `json:"ms"`
+	Unrecorded int           `json:"unrecorded,omitempty"` // requests forwarded to other endpoints
+	Hurried    bool          `json:"hurried,omitempty"`    // the time for looking up token ids ran out
+	Drafts     *trace.Drafts `json:"drafts,omitempty"`
 }
 
 // Pack encodes ids as little-endian uint32.

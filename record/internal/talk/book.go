@@ -10,12 +10,13 @@ import (
 )
 
 // Book indexes the conversations in a journal: their prefixes, their system prompts and tool lists, and recent
-// responses. [Book.Entry] does not change it. The caller passes an entry to [Book.Learn] only once it is written, so no
+// responses. [Book.Entry] adds no call to it. The caller passes an entry to [Book.Learn] only once it is written, so no
 // entry refers to a call that the journal lacks. It is not safe for concurrent use.
 type Book struct {
 	redacted bool
 	talks    map[uint64]prefix // by prefix digest
-	shared   map[uint64]bool   // digests of texts that the journal has
+	forms    wire.Forms
+	shared   map[uint64]bool // digests of texts that the journal has
 	outputs  outputIndex
 	results  outputIndex // the results within responses, which a framework may pass on alone
 }
@@ -35,7 +36,7 @@ type prefix struct {
 // New returns an empty Book. If redacted is set, its entries contain no text.
 func New(redacted bool) *Book {
 	return &Book{
-		redacted: redacted, talks: map[uint64]prefix{}, shared: map[uint64]bool{},
+		redacted: redacted, talks: map[uint64]prefix{}, forms: wire.Forms{}, shared: map[uint64]bool{},
 		outputs: newOutputIndex(), results: newOutputIndex(),
 	}
 }
@@ -45,6 +46,7 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	if len(q.Messages) == 0 && q.Prompt == "" {
 		return nil
 	}
+	q.Link(b.forms)
 	known := b.known(q.Chain)
 	t := &journal.Talk{
 		System: journal.Shared{Digest: q.SystemDigest()}, Offered: journal.Shared{Digest: q.ToolsDigest()},

@@ -51,8 +51,10 @@ func anthropicMessage(v gjson.Result, salt uint64) Message {
 		for _, b := range content.Array() {
 			if b.Get("type").Str == "tool_use" {
 				s.call(b.Get("id"), b.Get("input"))
+				s.note(b.Get("name"))
 			}
 		}
+		s.noteParts(content)
 		return s.message(v.Raw, salt)
 	}
 	if v.Get("role").Str == "system" {

@@ -14,6 +14,26 @@ import (
 type assistantTurn struct {
 	text      string
 	ids, args []string // ids and arguments of the tool calls
+	// rest is the digest of what else a request has of the response, except reasoning: the names of tools,
+	// references to stored items, server-side tools, compactions and media. It is the same in every process.
+	rest uint64
+}
+
+// note adds a value to the rest, if it is present.
+func (s *assistantTurn) note(v gjson.Result) {
+	if present(v) {
+		s.rest = link(s.rest, inputDigest(Assistant, v, 0), 0)
+	}
+}
+
+// noteParts adds the parts of a content that are neither text, reasoning nor a tool call of the client.
+func (s *assistantTurn) noteParts(content gjson.Result) {
+	for _, p := range content.Array() {
+		isKnown := slices.Contains([]string{"thinking", "redacted_thinking", "reasoning", "tool_use"}, p.Get("type").Str)
+		if p.IsObject() && !isKnown && !present(firstOf(p, "text", "refusal")) {
+			s.note(p)
+		}
+	}
 }
 
 func (s *assistantTurn) call(id, args gjson.Result) {
@@ -32,7 +52,11 @@ func (a *Reply) assistant() assistantTurn {
 
 // message returns s as a Message whose JSON is raw.
 func (s assistantTurn) message(raw string, salt uint64) Message {
-	return Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt)}
+	m := Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt), form: s.rest}
+	for _, args := range s.args {
+		m.form = xxh3.HashStringSeed(args, m.form)
+	}
+	return m
 }
 
 // digest identifies a response within its conversation. It is 0 for an empty response.

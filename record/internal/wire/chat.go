@@ -33,10 +33,15 @@ func chatMessage(v gjson.Result, salt uint64) Message {
 		s := assistantTurn{text: cmp.Or(textOf(v.Get("content")), v.Get("refusal").Str)}
 		for _, c := range v.Get("tool_calls").Array() {
 			s.call(c.Get("id"), firstOf(c, "function.arguments", "custom.input"))
+			s.note(firstOf(c, "function.name", "custom.name"))
 		}
 		if f := v.Get("function_call"); f.IsObject() {
 			s.call(f.Get("name"), f.Get("arguments"))
+			s.note(f.Get("name"))
 		}
+		s.note(v.Get("name"))
+		s.note(v.Get("audio.id"))
+		s.noteParts(v.Get("content"))
 		return s.message(v.Raw, salt)
 	case Tool:
 		m.addResult(firstOf(v, "tool_call_id", "name"))

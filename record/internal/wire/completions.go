@@ -98,6 +98,9 @@ func (a *Reply) ownMembers(body, choice object) {
 		a.FlatExperts = strings.Clone(own.Experts)
 		a.size += len(own.Experts)
 	}
+	if own.Drafted {
+		a.Accepted = new(own.Accepted)
+	}
 	if own.Counted {
 		reported := a.report.Tokens()
 		a.PromptTokens = either(reported.Prompt, own.Prompt)

@@ -45,10 +45,16 @@ func authorOf(item gjson.Result) author {
 			return serverCall
 		}
 		return clientCall
-	case item.Get("role").Str == "assistant", kind == "" && !item.Get("role").Exists() && item.Get("id").Exists():
+	case item.Get("role").Str == "assistant", isReference(item):
 		return byModel
 	}
 	return byClient
+}
+
+// isReference reports whether an item stands for one that the server has stored. Its type is optional.
+func isReference(item gjson.Result) bool {
+	kind := item.Get("type").Str
+	return kind == "item_reference" || kind == "" && !item.Get("role").Exists() && item.Get("id").Exists()
 }
 
 // CallID returns the id that links a Responses API tool call to its result.
@@ -77,14 +83,21 @@ func (r *Request) items(input gjson.Result) {
 		switch {
 		case by == clientCall:
 			t.assistant.call(CallID(item), argumentsOf(item))
+			t.assistant.note(firstOf(item, "name", "type"))
 		case by == serverCall:
 			t.server = append(t.server, id)
+			t.assistant.note(item)
 		case by == byModel && item.Get("role").Exists():
 			t.text.WriteString(textOf(item.Get("content")))
+			t.assistant.noteParts(item.Get("content"))
 		case by == byClient, by == toolResult && !t.ranOnServer(item, id):
 			r.flush(&t)
 			r.add(clientItem(item, by, r.salt))
 			return true
+		case isReference(item):
+			t.assistant.note(item.Get("id"))
+		case item.Get("type").Str != "reasoning":
+			t.assistant.note(item)
 		}
 		t.raw, t.model = append(t.raw, item.Raw), t.model || by != housekeeping
 		return true

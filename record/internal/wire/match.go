@@ -47,6 +47,8 @@ type Part struct {
 	Message
 	// Digest is the same in every process. It ignores cache_control, reasoning and all ids.
 	Digest uint64
+	// Rest is the digest of what an assistant message has besides its text, arguments and reasoning.
+	Rest uint64
 }
 
 // Parts splits a [Message]'s Raw text so that each tool result stands alone. The parts' Raw texts are [Canonical].
@@ -66,7 +68,7 @@ func Parts(api API, raw string) (parts []Part) {
 		r.add(chatMessage(v, 0))
 	}
 	for _, m := range r.Messages {
-		part := Part{m, m.digest}
+		part := Part{m, m.digest, m.assistant.rest}
 		switch {
 		case m.Role == Assistant:
 			part.Digest = xxh3.HashString(m.Said())

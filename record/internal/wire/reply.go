@@ -24,7 +24,8 @@ type Reply struct {
 	hasOutputIDs         bool
 	// Token counts as reported by the server; -1 if missing.
 	PromptTokens, OutputTokens, Cached int32
-	ImageTokens                        int32 // among PromptTokens; 0 if missing
+	ImageTokens                        int32  // among PromptTokens; 0 if missing
+	Accepted                           *int32 // the output tokens that were accepted drafts; nil if missing
 	Tools                              []ToolCall
 	Corrected                          bool // PromptTokens was reported without the cached part
 	Experts                            []experts.Chunk

@@ -58,6 +58,7 @@ type Message struct {
 	Answers   []string // ids of the tool calls whose results it holds
 	digest    uint64
 	assistant assistantTurn // set for an assistant message
+	form      uint64        // the digest of what the digest of an assistant message leaves out
 	// images counts the message's images, and imageData the bytes that they take in Raw.
 	images, imageData int
 }
@@ -87,7 +88,8 @@ func ParseRequest(api API, body []byte, salt uint64) *Request {
 	if from := int(root.get("routed_experts_start_len").Int()); from != 0 { // SGLang
 		r.ExpertsFrom = from
 	}
-	r.chain()
+	r.splitSystem()
+	r.Link(nil)
 	return r
 }
 
@@ -137,9 +139,8 @@ func (r *Request) add(m Message) {
 	r.Messages = append(r.Messages, m)
 }
 
-// chain splits off the leading system messages, unless there are no others, and hashes every prefix
-// of the rest. The model name seeds the hash, so different models share no prefix.
-func (r *Request) chain() {
+// splitSystem splits off the leading system messages, unless there are no others.
+func (r *Request) splitSystem() {
 	first := 0
 	for first < len(r.Messages) && r.Messages[first].Role == System {
 		first++
@@ -147,10 +148,29 @@ func (r *Request) chain() {
 	if first < len(r.Messages) {
 		r.System, r.Messages = r.Messages[:first], r.Messages[first:]
 	}
+}
+
+// Forms has the form in which each response was first sent back, by the digest of the conversation up to it.
+//
+// A client may send a response back as references, with other arguments, or without its server-side tools. Its digest
+// leaves these out, so that [Request.After] can predict it. But a prompt changes when the form does.
+type Forms map[uint64]uint64
+
+// Link sets Chain. The model name seeds the hash, so different models share no prefix. A response that has left its
+// first form gets another digest, and new responses are added to the forms, unless these are nil.
+func (r *Request) Link(forms Forms) {
 	last := xxh3.HashStringSeed(r.Model, r.salt)
 	r.Chain = make([]uint64, len(r.Messages))
 	for i := range r.Messages {
-		last = link(last, r.Messages[i].digest, r.salt)
+		m := &r.Messages[i]
+		last = link(last, m.digest, r.salt)
+		switch first, known := forms[last]; {
+		case m.Role != Assistant || forms == nil:
+		case !known:
+			forms[last] = m.form
+		case first != m.form:
+			last = link(last, m.form, r.salt)
+		}
 		r.Chain[i] = last
 	}
 }

@@ -1,0 +1,31 @@
+package compare
+
+import (
+	"slices"
+)
+
+// standInForCachedTokens lets the prefixes that prompts share stand for the cached tokens, if a gate is on those and no
+// recording has any. A mock, or a server without a prefix cache, would otherwise pass every agent.
+func (c *comparison) standInForCachedTokens() {
+	isOnCache := func(g Gate) bool { return (&Measure{Key: g.Key}).dependsOnCache() }
+	mayHaveHits := func(r *run) bool { return r.PrefixHitRatio == nil }
+	if !slices.ContainsFunc(c.options.Gates, isOnCache) || slices.ContainsFunc(c.all, mayHaveHits) {
+		return
+	}
+	if !slices.ContainsFunc(c.all, func(r *run) bool { return *r.PrefixHitRatio > 0 }) {
+		return
+	}
+	for _, r := range c.all {
+		r.hitsByPrefixes = true
+	}
+	c.Findings.Add("reuse_differs", "No recording has a cached token although their prompts share prefixes, so the cache hit ratio, the uncached tokens "+
+		"and their gates are judged by those prefixes, as an unlimited cache would hold them; record on a real server to see what it caches.")
+}
+
+// hitRatio returns the share of a run's prompt tokens that count as cached, or NaN.
+func (r *run) hitRatio() float64 {
+	if r.hitsByPrefixes {
+		return *r.PrefixHitRatio
+	}
+	return r.Figure(cacheHitsPath)
+}

@@ -1,0 +1,62 @@
+package serverinfo
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
+)
+
+// ParseMetrics parses the page /metrics, up to its first error.
+func ParseMetrics(text []byte) map[string]*dto.MetricFamily {
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, _ := parser.TextToMetricFamilies(bytes.NewReader(text))
+	return families
+}
+
+// Drafts returns what a server has generated since it started, or nil if its metrics do not count drafts.
+func Drafts(families map[string]*dto.MetricFamily) *drafts.Count {
+	p := page(families)
+	const accepted = "vllm:spec_decode_num_accepted_tokens_total" // v1/spec_decode/metrics.py
+	switch {
+	case p[accepted] != nil:
+		return &drafts.Count{Accepted: int64(p.sum(accepted)), Outputs: int64(p.sum(dialect.VLLM.Metrics.Outputs))}
+	case !p.hasPrefix("sglang:"):
+		return nil
+	}
+	// SGLang counts the verifications of each finished request (observe_one_finished_request). The prefill and each
+	// verification yield one token that is no draft.
+	c := &drafts.Count{Outputs: int64(p.sum(dialect.SGLang.Metrics.Outputs))}
+	if verifications := p.sum("sglang:spec_verify_calls_total"); verifications > 0 {
+		c.Accepted = c.Outputs - int64(verifications+p.sum("sglang:num_requests_total"))
+	}
+	return c
+}
+
+// Identity returns a digest that tells a server from others, and from itself after a restart, which may have changed
+// its drafts. A server whose pages do not allow that is known by its address. get returns a page, or nil.
+func Identity(address string, get func(page string) []byte) string {
+	return fmt.Sprintf("sha256:%.8x", sha256.Sum256([]byte(processMark(address, get))))
+}
+
+func processMark(address string, get func(page string) []byte) string {
+	// llama.cpp draws this marker when it starts (get_media_marker), and older versions have a fixed one.
+	if marker := gjson.GetBytes(get("/props"), "media_marker").Str; marker != "" && marker != "<__media__>" {
+		return marker
+	}
+	if started := page(ParseMetrics(get("/metrics"))).sum("process_start_time_seconds"); started > 0 {
+		return fmt.Sprint(started)
+	}
+	// SGLang draws its seed unless it is given one.
+	if info := gjson.ParseBytes(get("/server_info")); info.Get("random_seed").Exists() {
+		return info.Get("[random_seed,speculative_algorithm,speculative_draft_model_path,speculative_num_draft_tokens]").Raw
+	}
+	return address
+}

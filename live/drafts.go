@@ -1,0 +1,76 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+)
+
+// recallRecording takes the recording for the first pass over the work, if one of the servers made it.
+func (r *Replay) recallRecording(ctx context.Context) {
+	recorded := r.source.Header().Drafts
+	if recorded == nil {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, countTimeout)
+	defer stop()
+	madeIt := func(server string) bool {
+		address, err := url.Parse(server)
+		return err == nil && recorded.Server == serverinfo.Identity(address.Host, func(page string) []byte {
+			if text, status, err := r.client.Get(ctx, server+page, r.header); err == nil && status == http.StatusOK {
+				return text
+			}
+			return nil
+		})
+	}
+	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeIt) {
+		r.earlier = append(r.earlier, drafts.Earlier{In: "the recording", Count: drafts.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
+	}
+}
+
+// runUnmeasured runs a loop that precedes the repetitions, and keeps its count of drafts. The tokens of the trace that
+// it leaves out might all have been drafted, so they count as accepted.
+func (r *Replay) runUnmeasured(ctx context.Context, l *loop, name string) error {
+	l.encodeFirst()
+	before := r.count(ctx)
+	r.clock.restart()
+	err := errors.Join(l.run(ctx), l.close())
+	if c := r.count(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
+		rest := max(0, r.trace.Report().OutputTokens-c.Outputs)
+		c.Add(drafts.Count{Accepted: rest, Outputs: rest})
+		r.earlier = append(r.earlier, drafts.Earlier{In: name, Count: *c})
+	}
+	return err
+}
+
+// draftsOr returns the drafts that the servers' metrics have counted, or else those that their responses have. It is
+// nil if there are no output tokens.
+func (c counts) draftsOr(ofResponses drafts.Count) *drafts.Count {
+	var sum drafts.Count
+	for i, one := range c.drafts {
+		if one != nil && !c.partial[i] {
+			sum.Add(*one)
+		}
+	}
+	if sum.Outputs == 0 {
+		sum = ofResponses
+	}
+	if sum.Outputs == 0 {
+		return nil
+	}
+	return &sum
+}
+
+// draftsOf returns the drafts of a repetition, or nil if no server has counted them.
+func (p plan) draftsOf(b *collector, c counts) *drafts.Run {
+	count := c.draftsOr(b.drafts)
+	if count == nil {
+		return nil
+	}
+	return &drafts.Run{Count: *count, Earlier: p.EarlierDrafts}
+}

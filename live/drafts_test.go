@@ -1,0 +1,111 @@
+package live_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/live/livetest"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// drafter is a vLLM that accepts a share of the drafts for a new prompt, and another for one that it has answered.
+type drafter struct {
+	http.Handler
+	onNew, onSeen float64
+
+	mu                sync.Mutex
+	seen              map[string]bool
+	accepted, outputs float64
+}
+
+func newDrafter(onNew, onSeen float64) *drafter {
+	return &drafter{Handler: livetest.New(livetest.Options{}), onNew: onNew, onSeen: onSeen, seen: map[string]bool{}}
+}
+
+func (d *drafter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	d.mu.Lock()
+	prompt, tokens := gjson.GetBytes(body, "prompt").Raw, gjson.GetBytes(body, "max_tokens").Num
+	d.accepted += tokens * map[bool]float64{false: d.onNew, true: d.onSeen}[d.seen[prompt]]
+	d.outputs += tokens
+	d.seen[prompt] = true
+	page := fmt.Sprintf("vllm:generation_tokens_total %.0f\nvllm:spec_decode_num_accepted_tokens_total %.0f\n", d.outputs, d.accepted)
+	d.mu.Unlock()
+	if r.URL.Path == "/metrics" {
+		io.WriteString(w, page)
+	} else {
+		d.Handler.ServeHTTP(w, r)
+	}
+}
+
+// replayDrafts replays a trace, and returns for each repetition whether it has the finding warm_cache.
+func replayDrafts(t *testing.T, server http.Handler, s live.Settings, tr trace.Trace, o live.Options) (warm []bool) {
+	synctest.Test(t, func(t *testing.T) {
+		network := livetest.NewNetwork()
+		defer network.Serve("server", server)()
+		o.Dial = network.Dial
+		s.Targets = []string{"http://server"}
+		s.Run = "r"
+		r, err := live.Prepare(t.Context(), s, tr, o)
+		expect.NoError(t, err)
+		result, err := r.Run(t.Context())
+		expect.NoError(t, err)
+		for _, one := range result.Repetitions {
+			warm = append(warm, one.Summary.Findings.Has("warm_cache"))
+		}
+	})
+	return warm
+}
+
+func TestAServerThatHasLearntTheOutputsIsNoticed(t *testing.T) {
+	agents := open(t, "agents.jsonl")
+	recordedOn := func(address string) trace.Trace {
+		h := agents.Header()
+		h.Drafts = &trace.Drafts{Server: serverinfo.Identity(address, func(string) []byte { return nil }), Outputs: agents.Report().OutputTokens}
+		return &tasks.Derived{Head: h, Counts: *agents.Report(), Open: agents.Tasks}
+	}
+	for name, c := range map[string]struct {
+		server *drafter
+		trace  trace.Trace
+		warmUp int
+		want   string
+	}{
+		"in the first repetition":           {newDrafter(0, 0.9), agents, 0, "[false true]"},
+		"in the warm-up":                    {newDrafter(0, 0.9), agents, agents.Report().Tasks, "[true true]"},
+		"in the recording":                  {newDrafter(0.9, 0.9), recordedOn("server"), 0, "[true true]"},
+		"a draft model":                     {newDrafter(0.6, 0.6), agents, 1, "[false false]"},
+		"one that the recording was not on": {newDrafter(0.6, 0.6), recordedOn("other"), 0, "[false false]"},
+	} {
+		s := live.Defaults()
+		s.Repetitions, s.WarmupTasks = 2, c.warmUp
+		expect.Same(t, name, replayDrafts(t, c.server, s, c.trace, live.Options{}), c.want)
+	}
+}
+
+func TestAResumedReplayKnowsTheDraftsOfItsFirstRepetition(t *testing.T) {
+	server, s := newDrafter(0, 1), live.Defaults()
+	o := live.Options{Out: filepath.Join(t.TempDir(), "run"), Resume: true}
+	s.Repetitions = 2
+	agents := open(t, "agents.jsonl")
+	replayDrafts(t, server, s, agents, o)
+	s.Repetitions = 3
+	expect.Same(t, "findings", replayDrafts(t, server, s, agents, o), "[false true true]")
+	text, err := os.ReadFile(filepath.Join(rundir.RepetitionDir(o.Out, 3), rundir.LiveFile))
+	expect.NoError(t, err)
+	expect.Same(t, "stored", gjson.GetBytes(text, "drafts.accepted_tokens").Int(), agents.Report().OutputTokens)
+}

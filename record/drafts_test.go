@@ -1,0 +1,49 @@
+package record_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/record"
+	"github.com/reprise-sim/reprise/trace/formats"
+)
+
+func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
+	for name, c := range map[string]struct{ timings, counter, want string }{
+		"llama.cpp":                {`"timings":{"predicted_n":5,"draft_n":4,"draft_n_accepted":3},`, "other", "6 of 10"},
+		"llama.cpp without drafts": {`"timings":{"predicted_n":5},`, "other", "0 of 10"},
+		"vLLM":                     {"", "vllm:spec_decode_num_accepted_tokens_total", "4 of 10"},
+		"vLLM without drafts":      {"", "other", "none"},
+	} {
+		var calls atomic.Int64
+		surveyed := make(chan struct{})
+		s := start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			switch req.URL.Path {
+			case chatPath:
+				calls.Add(1)
+				io.WriteString(w, "{"+c.timings+says("hi")[1:])
+			case "/metrics":
+				fmt.Fprintf(w, "vllm:generation_tokens_total %d\n%s %d\n", 700+5*calls.Load(), c.counter, 300+2*calls.Load())
+			case "/get_server_info": // it follows the first reading of the metrics
+				close(surveyed)
+			default:
+				http.NotFound(w, req)
+			}
+		}), func(o *record.Options) { o.DescribeServer = true })
+		<-surveyed
+		s.post(chatPath, chatOf("a"))
+		s.post(chatPath, chatOf("b"))
+		_, _, path := s.finish()
+		recording, err := formats.Open([]string{path}, formats.Options{})
+		expect.NoError(t, err)
+		got := "none"
+		if d := recording.Header().Drafts; d != nil {
+			got = fmt.Sprint(d.Accepted, " of ", d.Outputs)
+		}
+		expect.Same(t, name, got, c.want)
+	}
+}
