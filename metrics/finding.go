@@ -309,7 +309,7 @@ var findingKinds = map[string]struct {
 	"unpriced_dcp":            {Caution, "decode context parallelism takes no time"},
 	"untimed_requests":        {Caution, "some logged requests have no times"},
 	"unused_context":          {Caution, "the context is longer than the trace needs"},
-	"warm_cache":              {Caution, "prompts were cached before the run"},
+	"warm_cache":              {Caution, "the server knew the prompts or outputs already"},
 	"window_ignored":          {Caution, "the figures cover the whole run"},
 	"window_pool":             {Caution, "sliding windows take much of the KV cache"},
 	"without_table":           {Note, "a formula replaces a missing operator table"},

@@ -40,6 +40,7 @@ func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
 		_, _, path := s.finish()
 		recording, err := formats.Open([]string{path}, formats.Options{})
 		expect.NoError(t, err)
+		expect.Same(t, name+": notes", recording.Report().Notes, "[]")
 		got := "none"
 		if d := recording.Header().Drafts; d != nil {
 			got = fmt.Sprint(d.Accepted, " of ", d.Outputs)

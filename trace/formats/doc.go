@@ -72,8 +72,8 @@
 // then reply. hidden_reasoning counts the tokens of reasoning whose text the reply lacks. system and tools
 // are inherited if absent, and previous resolves previous_response_id.
 //
-// The header may also have ids_cover, model, tokenizer, template, source, server, drafts, date, incomplete, doubt
-// and text_only. A recording's header has rows, and its last row ends with file_crc32c: the CRC-32C of all
+// The header may also have ids_cover, model, tokenizer, template, source, server, drafts, date, incomplete,
+// doubt and text_only. A recording's header has rows, and its last row ends with file_crc32c: the CRC-32C of all
 // text before that field, without line ends. The files of one trace must agree on block ids, tokenizer and
 // template. Names from different sources get a prefix, as in file1:s1.
 //

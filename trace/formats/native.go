@@ -43,7 +43,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 }
 
 // nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
-var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|input|output|sampling|args|result|messages|recorded|experts)$`)
+var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
 
 // unreadInNative returns the doubts about fields that another program added to the first rows.
 func unreadInNative(inputs []*trace.Input) []string {
