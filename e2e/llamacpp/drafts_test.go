@@ -26,7 +26,10 @@ func (plain server) noticesLearning(t *testing.T, folder string) {
 		path := c.recordedOn.recording(t, chat, object{"messages": story, "max_tokens": 120, "temperature": 1, "seed": seed})
 		dir := filepath.Dir(path)
 		said := run(t, dir, fmt.Sprintf("reprise replay %s --target %s --against %s --tokens exact -n 5 --max-lag 1h --out runs", path, plain, learner))
-		expect.Says(t, "screen", strings.Join(strings.Fields(said), " "), "the new server has learnt the replayed outputs")
+		said = strings.Join(strings.Fields(said), " ")
+		expect.Says(t, "screen", said, "the new server has learnt the replayed outputs")
+		expect.Says(t, "shares", said, "as a share of the output tokens: 0 % → ")
+		expect.Same(t, "doubts about the recording", strings.Contains(said, "trace_reading"), false)
 
 		stored := gjson.Parse(run(t, dir, "reprise compare runs --json"))
 		expect.Says(t, "finding", stored.Get(`new.findings.#(code=="warm_cache").text`), "against 0 % "+c.against)

@@ -3,10 +3,13 @@ package retokenize
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 func TestLossesAreToldFromATenthOfTheRecordedTokens(t *testing.T) {
@@ -73,4 +76,20 @@ func TestMadeUpReasoningReturnsOnlyToItsOwnAnswer(t *testing.T) {
 	}
 	expect.Same(t, "reasoning", strings.Join(got, ","), ",words,,")
 	expect.Same(t, "answers", countAnswers(chat), 3)
+}
+
+func TestAnEstimateThatTheServerDidNotConfirmShowsBothHitRates(t *testing.T) {
+	// The second of two prompts of 1,600 tokens keeps 1,280, which is 40 % of all. The limit is 1 − 1.2 × 0.6 − 0.02 = 26 %.
+	const call = `{"id":"%d","task":"t","kind":"llm",%s,"output":{"length":1},"recorded":{"start_ms":0,"cached_tokens":%d}}` + "\n"
+	for cached, want := range map[int]bool{0: true, 800: true, 864: false, 1280: false} {
+		text := `{"schema":"reprise.trace","version":1,"source":{"format":"record"}}` + "\n" +
+			fmt.Sprintf(call, 0, `"input":{"length":1600}`, 0) +
+			fmt.Sprintf(call, 1, `"after":[{"id":"0"}],"input":{"extends":"0","keep":1280,"length":320}`, cached)
+		path := filepath.Join(t.TempDir(), "recording.jsonl")
+		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+		recording, err := formats.Open([]string{path}, formats.Options{})
+		expect.NoError(t, err)
+		both := fmt.Sprintf("40.0 %%, but its server reported only %.1f %%", float64(cached)/32)
+		expect.Same(t, cached, strings.Contains(SharingNote(recording), both), want)
+	}
 }
