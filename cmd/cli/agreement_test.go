@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,17 +66,7 @@ func cardOf(t *testing.T, sweep, rate string) string {
 	defer server.Close()
 	defer stop()
 	go server.Serve(ctx)
-	address, token, _ := strings.Cut(server.Address(), "#")
-	request, err := http.NewRequest("POST", address+"answer", strings.NewReader("load="+rate))
-	expect.NoError(t, err)
-	request.Header.Set("X-Token", token)
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	response, err := http.DefaultClient.Do(request)
-	expect.NoError(t, err)
-	defer response.Body.Close()
-	page, err := io.ReadAll(response.Body)
-	expect.NoError(t, err)
-	return string(page)
+	return postTo(t, server, "answer", "load="+rate)
 }
 
 // sameQuestion is put to every command that accepts it.
