@@ -86,8 +86,7 @@ func (b *Base) Without(paths ...string) *Base {
 	return next
 }
 
-// WithoutTerms returns a copy of b in which a correction has only its factor, as it has on a layout that was not
-// measured. Layouts can then be compared on equal evidence.
+// WithoutTerms returns a copy of b in which a correction has only its factor.
 func (b *Base) WithoutTerms() *Base {
 	next := b.copy()
 	next.c.loader = &predict.Loader{FactorOnly: true}

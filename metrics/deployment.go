@@ -37,7 +37,7 @@ type Deployment struct {
 	Tiered bool `json:"-"`
 
 	Correction float64 `json:"correction,omitempty"` // the factor on its passes from reprise fit; 0 if none applies
-	// CorrectionTerms further multiply the lightest pass, decode work and prefill. They are 0 if only the factor applies.
+	// CorrectionTerms further multiply the lightest pass, decode work and prefill. They are 0 if the correction has none.
 	CorrectionTerms [3]float64 `json:"correction_terms,omitzero"`
 	// CorrectionAssumed is set if that factor was measured on another GPU or engine.
 	CorrectionAssumed bool `json:"correction_assumed,omitempty"`

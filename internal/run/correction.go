@@ -98,8 +98,6 @@ func (p *Pool) describeCorrection() string {
 		return "not corrected"
 	case c.Assumed:
 		return "assumed to be as much " + direction(c) + " as in " + c.File
-	case terms.In(c.Card) && !p.HasTerms():
-		return "corrected by the factor alone of " + c.File
 	case p.CacheOrigin() != "":
 		return "corrected by " + c.File + ", KV cache " + p.CacheOrigin()
 	}
@@ -146,5 +144,5 @@ func (p *Pool) correctionFactor() float64 {
 	return p.Correction().Card.Weights[0]
 }
 
-// HasTerms reports whether the pool gets more of its correction than the factor.
+// HasTerms reports whether the pool has a correction with terms besides its factor.
 func (p *Pool) HasTerms() bool { return p.Correction().Terms() != terms.None }

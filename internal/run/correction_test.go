@@ -44,7 +44,7 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 		{named(t, llama, slower), "corrected by mine.json", "", 1.5, false},
 		{named(t, llama, withTerms), "corrected by mine.json", "", 1.5, false},
 		{named(t, otherLayout, slower), "corrected by mine.json", "", 1.5, false},
-		{named(t, otherLayout, withTerms), "corrected by the factor alone of mine.json", "", 1.5, false},
+		{named(t, otherLayout, withTerms), "corrected by mine.json", "", 1.5, false},
 		{named(t, "vllm h100 qwen3-8b 1", slower), "not corrected", "fit_not_applied*of qwen3-8b on h100-sxm under vllm", 0, false},
 		{named(t, otherGPU, slower), "assumed to be as much slower as in mine.json", "fit_assumed*as much slower", 1.5, true},
 		{named(t, otherGPU, fittedOn(t, one, nil, 1)), "assumed to be as much slower as in mine.json", "fit_assumed", 1, true},

@@ -72,7 +72,7 @@ func TestACorrectionMultipliesEveryPass(t *testing.T) {
 	expect.Same(t, "files", []bool{modelname.SameFile("a/m/config.json", "b/m"), modelname.SameFile("a/config.json", "b/config.json")}, []bool{true, false})
 }
 
-func TestTermsHoldOnlyWithTheMeasuredUseOfGraphs(t *testing.T) {
+func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
 	for _, c := range []struct {
 		weights  []float64
 		graphs   *int

@@ -35,8 +35,9 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 		return m.Name() + "; " + m.Predicts()
 	}
 	const factorOnly = ", × 2 by fit.json*all forward passes take 2 times as long, as fitted to a.csv"
-	expect.Says(t, "as measured", describe(&Loader{}, s), "base × 6, decodes × 10, prompts × 14 by fit.json*prefill 14.00 times, as fitted to a.csv")
-	expect.Says(t, "carried", describe(&Loader{}, carried), factorOnly)
+	const withTerms = "base × 6, decodes × 10, prompts × 14 by fit.json*prefill 14.00 times, as fitted to a.csv"
+	expect.Says(t, "as measured", describe(&Loader{}, s), withTerms)
+	expect.Says(t, "carried", describe(&Loader{}, carried), withTerms)
 	expect.Says(t, "terms turned off", describe(&Loader{FactorOnly: true}, s), factorOnly)
 	s.ModelName = "llama-3.1-70b"
 	_, applies := unscaled(t, nil, s).(corrected)
@@ -117,12 +118,16 @@ func TestAFitIsDescribedByItsWeightsAndItsErrors(t *testing.T) {
 	expect.Says(t, "several", describeFit(c), "in sample, ±3.0 % on load points held out")
 }
 
-func TestSpeculativeDecodingKeepsTheTerms(t *testing.T) {
+func TestTheTermsApplyWhereverTheFactorDoes(t *testing.T) {
 	s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2, 3, 5, 7}})
 	drafting := oneGPU
 	drafting.Draft = latency.Draft{Method: "eagle", Tokens: 2}
 	c := new(Loader).Correction(s, drafting)
 	expect.Same(t, "terms, measured", fmt.Sprint(c.Terms(), c.Measured()), "[3 5 7] false")
 	drafting.TensorParallel = 2
-	expect.Same(t, "another layout", new(Loader).Correction(s, drafting).Terms(), "[1 1 1]")
+	expect.Same(t, "another layout", new(Loader).Correction(s, drafting).Terms(), "[3 5 7]")
+	s.GPU = "h200-sxm"
+	expect.Same(t, "another GPU", new(Loader).Correction(s, oneGPU).Terms(), "[3 5 7]")
+	s.ModelName = "llama-3.1-70b"
+	expect.Same(t, "another model", new(Loader).Correction(s, oneGPU).Terms(), "[1 1 1]")
 }

@@ -128,10 +128,6 @@ func (d *diagnoser) deployable(candidates []candidate) (list []*Change) {
 		if point == nil {
 			continue
 		}
-		if study.TermsGap(d.point.Plan.Deployments(), point.Plan.Deployments()) > 0 {
-			d.note("Other layouts and number formats were not all tried, because the correction's terms hold only for the measured ones. To compare them, use reprise sweep or recommend.")
-			continue
-		}
 		made := &Change{candidate: c, point: point, Price: c.price}
 		var flags []string
 		for _, s := range settings {

@@ -3,6 +3,8 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"path"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
@@ -35,11 +37,8 @@ func (a *Answer) Summary() []byte {
 }
 
 // Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
-// of the best fleet, or has terms for another layout.
+// of the best fleet.
 func (a *Answer) Uncorrected() bool {
-	if a.Coverage != nil && !a.Coverage.Covers {
-		return true
-	}
 	return a.trial != nil && (a.trial.Findings().Has("fit_not_applied") || a.trial.Findings().Has("fit_assumed"))
 }
 
@@ -49,9 +48,21 @@ func newAnswer(sp *space.Space, modelError float64) *Answer {
 	return &Answer{Recommendation: study.Recommendation{
 		Schema: study.RecommendationSchema, Version: study.Version, Target: s.Lab.Target,
 		Sensitivity: study.Sensitivity{Factor: 1 + modelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
-		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{}, DependsOn: []study.Dependence{},
+		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{}, DependsOn: []study.Dependence{}, Coverage: coverageOf(sp),
 		Search: study.Search{Shapes: len(sp.Shapes()), MaxGPUs: s.MaxGPUs, Excluded: sp.Exclusions(), NotSearched: s.NotSearched()},
 	}}
+}
+
+// coverageOf names what a correction measured if the fleets of a space have its terms, and otherwise returns nil.
+func coverageOf(sp *space.Space) *study.Coverage {
+	for _, h := range sp.Shapes() {
+		if p := h.Pools()[0]; p.HasTerms() {
+			c := p.Correction().Card
+			measured := fmt.Sprintf("%s on %s TP%d", path.Base(c.Settings.ModelName), path.Base(c.Settings.GPU), c.Deployment.TensorParallel)
+			return &study.Coverage{Measured: measured, Covers: true}
+		}
+	}
+	return nil
 }
 
 // answer selects the best fleet and describes it. gpus is a guess of its size, or 0. maxLoad is the load of
@@ -121,7 +132,7 @@ func (s *Study) describe(ctx context.Context, sel *search.Selection, best *searc
 		a.Comparisons = sel.Comparisons()
 	}
 	steps := []step{func(ctx context.Context) (metrics.Findings, error) {
-		return baseline(sweep.For(ctx, study.OfBaseline), sel.Space(), sel, a)
+		return baseline(sweep.For(ctx, study.OfBaseline), sel, a)
 	}}
 	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {

@@ -24,7 +24,8 @@ import (
 var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // baseline runs the configuration as it was given, if it says how many instances there are.
-func baseline(ctx context.Context, sp *space.Space, sel *search.Selection, a *Answer) (found metrics.Findings, err error) {
+func baseline(ctx context.Context, sel *search.Selection, a *Answer) (found metrics.Findings, err error) {
+	sp := sel.Space()
 	s := sp.Scope()
 	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return space.IsCount(l.Path) && string(l.Value) != "null" }) {
 		return nil, nil

@@ -114,11 +114,7 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 	if err != nil {
 		return nil, err
 	}
-	sp, err := s.space.Scope().WithBase(b).List(ctx, nil)
-	if err != nil || s.only == nil {
-		return sp, err
-	}
-	return sp.Only(s.only), nil
+	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 
 // attempt tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is

@@ -41,13 +41,11 @@ type Question struct {
 type Study struct {
 	Question
 	lab      *sweep.Lab
-	space    *space.Space            // nil without a target
-	frontier *frontier               // nil unless it was asked for
-	only     func(*space.Shape) bool // if set, it accepts the shapes that are still searched
+	space    *space.Space // nil without a target
+	frontier *frontier    // nil unless it was asked for
 	// These are for [Study.SoFar].
 	current  *search.Selection
 	answered *search.Outcome
-	ranking  bool // current lacks the terms of a correction
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
@@ -65,7 +63,7 @@ func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err err
 		return nil, err
 	}
 	if q.Frontier {
-		s.frontier, err = newFairFrontier(ctx, lab, s.Constraints)
+		s.frontier, err = newFrontier(ctx, lab, s.Constraints)
 		if err != nil || s.Base.Written().SLA == nil {
 			return s, err
 		}
@@ -97,7 +95,7 @@ func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 	if s.space == nil {
 		return s.frontier.alone(sweep.For(ctx, study.OfFrontier), s.ModelError)
 	}
-	a, err = s.sizeFairly(ctx)
+	a, err = s.size(ctx)
 	if err == nil && s.frontier != nil {
 		_, err = s.frontier.addTo(sweep.For(ctx, study.OfFrontier), a)
 	}
@@ -122,8 +120,7 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	if s.current == nil {
 		return nil, false
 	}
-	confirmed = s.answered != nil && !(s.ranking && hasCovered(s.answered.Point.Plan.Pools))
-	return search.FleetOf(s.current.Space().Scope(), cmp.Or(s.answered, s.current.Unrefuted())), confirmed
+	return search.FleetOf(s.current.Space().Scope(), cmp.Or(s.answered, s.current.Unrefuted())), s.answered != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT

@@ -67,43 +67,8 @@ func (l *Lab) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
 	return l.Point(b)
 }
 
-// Sweep runs the points of a shard of a grid that was prepared. No point wins or loses by being the only one
-// with the terms of a correction.
+// Sweep runs the points of a shard of a grid that was prepared.
 func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
-	if !l.differsInTerms(base, g) {
-		return l.sweep(ctx, base, g, shard)
-	}
-	s, err := l.sweep(ctx, base.WithoutTerms(), g, shard)
-	if err == nil {
-		s.Findings.Add("fit_assumed", "The correction's terms for decode and prefill hold for only some of these setups, so all are compared by its overall speed factor: "+
-			"sweep the measured setup alone for its more accurate times.")
-	}
-	return s, err
-}
-
-// differsInTerms reports whether the points of a grid share a correction, but not its terms.
-func (l *Lab) differsInTerms(base *config.Base, g Grid) bool {
-	if base.Loader().CorrectionOf(base.Written().Latency) == nil {
-		return false
-	}
-	if g.Searches() {
-		g = g.At(1)
-	}
-	var first []metrics.Deployment
-	for i := range g.Size() {
-		p, err := l.pointAt(base, g, i)
-		switch {
-		case err != nil, !p.Plan.Pools[0].Corrected():
-		case first == nil:
-			first = p.Plan.Deployments()
-		case study.TermsGap(first, p.Plan.Deployments()) > 0:
-			return true
-		}
-	}
-	return false
-}
-
-func (l *Lab) sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	if g.Searches() {
 		return l.search(ctx, base, g, shard)
 	}

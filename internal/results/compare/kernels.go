@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/support"
-	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -47,13 +46,6 @@ func (c *comparison) weighKernels() {
 	c.otherKernels = otherPools || slices.ContainsFunc(kernelKeys, c.changesKey)
 	otherHardware := c.changesPools(tunable.GPU) || c.changesPools(tunable.TensorParallel)
 	c.assumesLink = otherHardware && slices.ContainsFunc(c.allPools(), reducesOverAssumedLink)
-	if c.otherKernels {
-		c.termsGap = study.TermsGap(c.sides[0][0].Deployments(), c.sides[1][0].Deployments())
-	}
-	if c.termsGap > 0 {
-		c.Findings.Add("fit_assumed", "Only one side has the correction's terms for decode and prefill, which alone change forward passes by a factor of up to %.2f: "+
-			"compare the setups in one reprise sweep, which corrects them alike.", c.termsGap)
-	}
 	switch {
 	case c.otherKernels:
 		if rules := c.commonRules(); rules != "" { // another version can reverse a gain
@@ -116,12 +108,7 @@ func (r *Result) WithinModelError(f *Figure) bool {
 	if r.assumesLink {
 		isSmall = max(f.Ratio, 1/f.Ratio) < linkFactor
 	}
-	return r.otherKernels && !isCount && (isSmall || r.WithinTerms(f))
-}
-
-// WithinTerms reports whether terms of a correction that only one side has could account for a change.
-func (r *Result) WithinTerms(f *Figure) bool {
-	return float64(max(f.Ratio, 1/f.Ratio)) < r.termsGap*(1+leastKernelChange)
+	return r.otherKernels && !isCount && isSmall
 }
 
 // withholdSmall takes back the verdict on such a figure. No further run would give one.
@@ -129,9 +116,7 @@ func (c *comparison) withholdSmall(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld
 		f.Reason = "a change under 10 % is within the prediction error for other hardware, kernels or speculation"
-		if c.WithinTerms(f) {
-			f.Reason = "the correction alone could cause this change"
-		} else if c.assumesLink {
+		if c.assumesLink {
 			f.Reason = "with tensor parallelism over PCIe, your host can reverse a change under a factor of 1.5: state its link_gbps in a GPU file"
 		}
 	}

@@ -80,25 +80,22 @@ func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
 	}
 }
 
-func TestAChangeThatOneSidesTermsCouldCauseGetsNoVerdict(t *testing.T) {
+func TestAStoredRunWithoutTheTermsOfItsCorrectionGetsNoVerdict(t *testing.T) {
 	slowPrompts := [3]float64{0.9, 1, 1.5}
 	for _, c := range []struct {
-		name          string
-		factor, scale float64
-		terms         [3]float64
-		want          Verdict
-		warns         bool
+		name   string
+		factor float64
+		terms  [3]float64
+		want   Verdict
 	}{
-		{name: "within 1.5 × 1.1", factor: 2, scale: 0.61, want: Withheld, warns: true},
-		{name: "beyond it", factor: 2, scale: 0.6, want: Faster, warns: true},
-		{name: "both have them", factor: 2, terms: slowPrompts, scale: 0.8, want: Faster},
-		{name: "a fit of its own", factor: 3, scale: 0.8, want: Faster},
+		{name: "one lacks them", factor: 2},
+		{name: "both have them", factor: 2, terms: slowPrompts, want: Faster},
+		{name: "a fit of its own", factor: 3, want: Faster},
 	} {
 		base := metrics.Deployment{Weights: "bf16", Correction: 2, CorrectionTerms: slowPrompts}
 		changed := metrics.Deployment{Weights: "fp8", Correction: c.factor, CorrectionTerms: c.terms}
-		r, err := compareFixtures(t, []fixture{{pool: &base}}, []fixture{{pool: &changed, scale: c.scale}}, Options{Primary: []string{"p90_ttft"}})
+		r, err := compareFixtures(t, []fixture{{pool: &base}}, []fixture{{pool: &changed, scale: 0.5}}, Options{Primary: []string{"p90_ttft"}})
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
-		expect.Same(t, c.name, r.Findings.Has("fit_assumed"), c.warns)
 	}
 }

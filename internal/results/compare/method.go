@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 const (
@@ -36,6 +37,8 @@ func (c *comparison) chooseMethod(obstacle string) {
 		}
 	case !c.shared.requests, slices.ContainsFunc(c.all, c.tooFewPaired), obstacle != "" && !c.SameWork:
 		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, c.whyUnpaired())+c.recordedTime()
+	case c.storedWithoutTerms():
+		c.Method, c.NoVerdict = SideBySide, "one side was simulated without the terms of the correction, as Reprise 0.9 did: simulate both sides again"
 	case c.Pairing != nil:
 		c.judgePairs()
 	default:
@@ -51,6 +54,18 @@ func (c *comparison) chooseMethod(obstacle string) {
 	if c.Method == Stretches && c.NoVerdict == "" {
 		c.draws = stats.NewDraws(seed)
 	}
+}
+
+// storedWithoutTerms reports whether the sides have one correction, and only one of them has its terms. Reprise 0.9
+// gave those to the measured setup alone.
+func (c *comparison) storedWithoutTerms() bool {
+	pools := c.allPools()
+	lacksTerms := func(d metrics.Deployment) bool { return d.CorrectionTerms == [3]float64{} }
+	i := slices.IndexFunc(pools, func(d metrics.Deployment) bool { return !lacksTerms(d) })
+	if i < 0 || c.changesKey("latency.path") {
+		return false
+	}
+	return slices.ContainsFunc(pools, func(d metrics.Deployment) bool { return lacksTerms(d) && d.Correction == pools[i].Correction })
 }
 
 // whyUnpaired says why simulated runs have too few requests in common.

@@ -99,9 +99,8 @@ type Result struct {
 	Regressions []string         `json:"regressions"`               // failed [Gate]s
 	Unchecked   []string         `json:"unchecked_gates,omitempty"` // gates that these runs can neither pass nor fail
 
-	otherKernels bool    // the sides are simulations of different hardware or kernels
-	assumesLink  bool    // their ratios depend on an assumed PCIe link
-	termsGap     float64 // see study.TermsGap
+	otherKernels bool // the sides are simulations of different hardware or kernels
+	assumesLink  bool // their ratios depend on an assumed PCIe link
 	// Interrupted names the repetitions that were left out.
 	Interrupted []string `json:"-"`
 }

@@ -1,10 +1,9 @@
 package study
 
-// Coverage says how a search used a correction whose terms apply to only some of its fleets. All were ranked by its
-// factor alone, and the winner was sized again with the terms if it has the measured layout.
+// Coverage names the deployment on which the terms of a correction were measured. They apply to every fleet of a
+// search, so only results that Reprise 0.9 or earlier stored have other values than true and nil.
 type Coverage struct {
-	Measured string `json:"measured"` // the deployment that has the terms
-	Covers   bool   `json:"covers"`   // the answer has it
-	// ByFactor is the winner of the ranking if it was sized again, and otherwise nil.
-	ByFactor *Fleet `json:"by_factor"`
+	Measured string `json:"measured"`
+	Covers   bool   `json:"covers"`    // the answer has the terms
+	ByFactor *Fleet `json:"by_factor"` // the winner without them
 }

@@ -26,7 +26,7 @@ type Recommendation struct {
 	Size     *ModelSize `json:"model_size,omitempty"`
 	Smallest []Smallest `json:"smallest,omitempty"`
 
-	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a measured curve covers only some of the fleets
+	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a correction with terms applies
 
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
 	// Command holds the shell commands with which launch.sh starts one instance of each pool. It is "" if one spans nodes.

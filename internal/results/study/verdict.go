@@ -83,22 +83,3 @@ func AcrossEngines(pools []metrics.Deployment) (found metrics.Findings) {
 	}
 	return found
 }
-
-// TermsGap returns the largest factor by which passes of two fleets differ only because one gets the terms of their
-// common correction, and the other does not. It is 0 if they are corrected alike.
-func TermsGap(a, b []metrics.Deployment) (gap float64) {
-	for i, p := range a {
-		for k, q := range b {
-			correspond := i == k || len(a) != len(b)
-			if !correspond || p.Correction != q.Correction {
-				continue
-			}
-			for part, term := range p.CorrectionTerms {
-				if ratio := cmp.Or(term, 1) / cmp.Or(q.CorrectionTerms[part], 1); ratio != 1 {
-					gap = max(gap, ratio, 1/ratio)
-				}
-			}
-		}
-	}
-	return gap
-}

@@ -172,7 +172,7 @@ func (rep *Report) priceEffect(c *compare.Result) string {
 func costEffect(c *compare.Result) (text string) {
 	for _, f := range c.Figures {
 		switch {
-		case !c.SameWork, !hasMoved(c, &f), c.WithinTerms(&f):
+		case !c.SameWork, !hasMoved(c, &f):
 		case f.Summary == summarykey.ScalingUSD:
 			return "the cost of the run " + movement(float64(f.Ratio))
 		case f.Summary == summarykey.GPUHours:

@@ -54,7 +54,6 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 		answer.AddText("buckets", bucketsPay(r.Alternatives))
 		addAlternatives(&answer, r)
 	}
-	answer.AddText("measured", describeCoverage(r.Coverage))
 	addEdit(&answer, r.Deployment)
 	addSearch(&answer, r)
 	if !isVoid(r) {

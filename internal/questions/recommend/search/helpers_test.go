@@ -23,6 +23,8 @@ var layouts = sweep.Grid{{Name: "layout", Values: []keys.Value{
 	{Label: "large", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.Sequences, 3)}},
 }}}
 
+var smallLayout = sweep.Grid{{Name: "layout", Values: layouts[0].Values[:1]}}
+
 // gridSpace returns the space of some axes on up to 32 GPUs, in which all calls must meet the SLO. Its log has calls at equal gaps,
 // each of which takes one pass of a second.
 func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *space.Space {
@@ -52,9 +54,11 @@ func burst(t *testing.T, calls int, set ...string) (sel *Selection, small, large
 	return NewSelection(sp, Effort{MaxTrials: 100}), sp.Shapes()[0], sp.Shapes()[1]
 }
 
-// onlySmall returns a selection of that layout alone.
-func onlySmall(sel *Selection) *Selection {
-	return NewSelection(sel.space.Only(func(h *space.Shape) bool { return h.Has("layout", "small") }), sel.effort)
+// smallBurst is [burst] with the small layout alone.
+func smallBurst(t *testing.T, calls int) (sel *Selection, small *space.Shape) {
+	t.Helper()
+	sp := gridSpace(t, smallLayout, 48, 0, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))
+	return NewSelection(sp, Effort{MaxTrials: 100}), sp.Shapes()[0]
 }
 
 // pairShape returns a search with one pair, whose prefill instances have one GPU and whose decode instances have two.

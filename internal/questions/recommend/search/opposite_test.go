@@ -16,8 +16,7 @@ func withCalls(calls int, harder bool) *sweep.Opposite {
 }
 
 func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
-	sel, small, _ := burst(t, 1)
-	sel = onlySmall(sel)
+	sel, small := smallBurst(t, 1)
 	fleet, err := sel.given.Try(t.Context(), small.WithCounts(1))
 	expect.NoError(t, err)
 	for _, c := range []struct {

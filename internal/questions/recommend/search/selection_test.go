@@ -64,9 +64,9 @@ func TestWithoutAFleetThatPassesTheClosestIsNamed(t *testing.T) {
 
 // Calls of 10 s come every 9.5 s, so each waits 0.5 s longer than the one before. Only the first 11 are in time on one instance.
 func slightlyOverloaded(t *testing.T, maxGPUs int) *Selection {
-	sp := gridSpace(t, layouts, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", "cluster.usd_per_gpu_hour=3.6")
+	sp := gridSpace(t, smallLayout, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", "cluster.usd_per_gpu_hour=3.6")
 	sp.Scope().MaxGPUs = maxGPUs
-	return onlySmall(NewSelection(sp, Effort{MaxTrials: 100}))
+	return NewSelection(sp, Effort{MaxTrials: 100})
 }
 
 func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
@@ -157,7 +157,7 @@ func TestALeverIsNotPricedForCellsThatCostThreeTimesAsMuch(t *testing.T) {
 func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 	for passes, want := range map[int]string{4: "small[6] true", 3: "small[8] false"} { // 3 leave the excerpt one pass, and so 12 instances
 		deadline := fmt.Sprint("sla={e2e_ms: ", 1000*passes+100, "}")
-		sel := onlySmall(NewSelection(gridSpace(t, layouts, 24, 0, "arrival.process=burst", "sla=null", deadline), Effort{}))
+		sel := NewSelection(gridSpace(t, smallLayout, 24, 0, "arrival.process=burst", "sla=null", deadline), Effort{})
 		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.given.on(sweep.Traffic{Every: 2}), sel.effort), 0))
 		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.given.Leader()), " ", sel.excerpt != nil), want)
 		if sel.excerpt == nil {
@@ -198,7 +198,7 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 }
 
 func TestAClosestFleetThatPassesIsMadeAsSmallAsItCanBe(t *testing.T) {
-	sel, small, _ := burst(t, 1)
-	o, err := needing(onlySmall(sel).given, small, 20).closest(t.Context())
+	sel, small := smallBurst(t, 1)
+	o, err := needing(sel.given, small, 20).closest(t.Context())
 	expect.Same(t, err, fleetIn(o), "small[20]")
 }
