@@ -115,8 +115,9 @@ of replay --against holds both sides. Each distinct system gets its own column, 
 compared separately. Requests that did not complete count as infinitely slow, and a side that does less
 of the work never wins.
 
-Only the primary figures are judged better or worse: p90 task time or E2E, p90 TPOT, p90 TTFT, and
-output throughput at a fixed concurrency or at saturation. That needs five live runs of each side
+Only the primary figures are judged better or worse: task time or E2E, TPOT and TTFT, at p90 or at the
+percentile of the runs' --attain, and output throughput at a fixed concurrency or at saturation.
+A batch job is judged by its end. A verdict needs five live runs of each side
 (four with one primary figure), or simulations of one trace with 200 requests or more.
 If you simulate both sides on the same several traces or seeds, the cost gets an interval too.
 
@@ -211,10 +212,11 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 			remarkOnColumns(cmd, r.Name, r.NotRead())
 		}
 	}
-	results, err := compare.Systems(sides[0], sides[1], o)
+	compared, err := reports.Compare(sides[0], sides[1], o)
 	if err != nil {
 		return err
 	}
+	results := compared.Results
 	for _, r := range results {
 		if f.strict && r.Interrupted != nil {
 			return fmt.Errorf("--strict: %s was interrupted: complete it with replay --resume", human.Printable(r.Interrupted[0]))
@@ -236,7 +238,7 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 			*compare.Result
 			Others []*compare.Result `json:"others,omitempty"`
 		}{results[0], results[1:]}
-		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, reports.Comparisons(results, f.all)...)
+		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, compared.Tables(f.all)...)
 	}
 	return cmp.Or(fail(err), f.gateError(results))
 }

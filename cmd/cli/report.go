@@ -121,7 +121,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	} else if len(paths) == 1 {
 		remarkOnFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
 	}
-	if f.html == "" && f.svg == "" {
+	if f.html == "" && f.svg == "" && len(paths) == 1 {
 		remarkOnFlags(cmd, "only the page judges the runs", "attain")
 	}
 	f.explainMiss(cmd, rep)

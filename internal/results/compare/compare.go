@@ -15,7 +15,7 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a comparison reads.
-var Columns = runs.Columns{Texts: []string{"bucket", "class"}, Numbers: slices.Concat(
+var Columns = runs.Columns{Texts: []string{"bucket", "class", "reason"}, Numbers: slices.Concat(
 	[]string{"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
 
 // Failures selects how lost requests count.
@@ -104,6 +104,7 @@ func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
 	c.findTwins()
 	obstacle := c.pairRuns()
 	c.all = slices.Concat(c.sides[:]...)
+	c.excuseTimeLimit()
 	c.Base = describe(base, new)
 	c.New = describe(new, base)
 	if c.Pairing != nil {
@@ -214,7 +215,7 @@ func (c *comparison) each(work func(*run) error) error {
 	return runs.Parallel(len(c.all), func(i int) error { return work(c.all[i]) })
 }
 
-func (r *run) hasFailures() bool { return r.Lost > 0 }
+func (r *run) hasFailures() bool { return r.Lost > r.cutOff }
 
 // read pairs a run's requests with those of its reference and collects its workload facts.
 func (c *comparison) read(r *run) (err error) {
@@ -246,6 +247,11 @@ func (c *comparison) chooseFigures() {
 	}
 	var others []Figure
 	for _, m := range measures() {
+		if m.quantile == 0.9 && !c.isTail(&m) { // another percentile takes its place
+			m.Common = false
+		} else if c.isTail(&m) {
+			m.Common = m.latency != ITL
+		}
 		if m.perUnit {
 			m.subject = m.Subject() + " per " + c.Unit
 			m.Label += " per " + c.Unit
@@ -273,6 +279,8 @@ func (c *comparison) applies(m *Measure) bool {
 	switch m.Key {
 	case goodput, attainment:
 		return slices.ContainsFunc(c.all, func(r *run) bool { return r.Good >= 0 })
+	case duration:
+		return c.isBatchJob()
 	case modelTime:
 		return c.shared.onlyTasks
 	case uncachedTokens:
@@ -300,8 +308,33 @@ func (o Options) named() []string {
 	return slices.Compact(keys)
 }
 
+// adaptsPrimary reports whether the default primary figures may follow the SLO and the kind of traffic. Those that
+// stand beside a gate on live runs may not, because their number decides how significant a regression must be.
+func (c *comparison) adaptsPrimary() bool {
+	gatesLiveRuns := len(c.options.Gates) > 0 && c.Base.Live
+	return len(c.options.Primary) == 0 && !gatesLiveRuns
+}
+
+// percentile names the statistic that stands for a latency's tail.
+func (c *comparison) percentile() string {
+	if c.options.Percentile == "" || !c.adaptsPrimary() {
+		return "p90"
+	}
+	return c.options.Percentile
+}
+
+func (c *comparison) isTail(m *Measure) bool { return strings.HasPrefix(m.Key, c.percentile()+"_") }
+
+// isBatchJob reports whether every run is a batch job that was served to its end.
+func (c *comparison) isBatchJob() bool {
+	return !slices.ContainsFunc(c.all, func(r *run) bool { return !r.IsBatchJob() || r.Lost > 0 })
+}
+
 func (c *comparison) defaultPrimary() []string {
-	p := cmp.Or(c.options.Percentile, "p90")
+	if c.isBatchJob() && c.adaptsPrimary() { // its requests wait by design
+		return []string{duration}
+	}
+	p := c.percentile()
 	keys := []string{p + "_e2e", p + "_tpot", p + "_ttft"}
 	if c.Unit == PerTask && !slices.ContainsFunc(c.all, func(r *run) bool { return r.OutlastedByTasks() }) {
 		keys[0] = p + "_makespan"

@@ -113,7 +113,7 @@ func (c *comparison) isCounted(f *Figure) bool {
 }
 
 func (c *comparison) check(g Gate, across evidence) {
-	f := c.figure(g.Key)
+	f := c.asGated(g.Key)
 	exact := !c.Base.Live && !c.New.Live || c.isCounted(f)
 	undecided := !exact && (c.NoVerdict != "" || f.Verdict == "")
 	fail := func(f *Figure, basis string) {

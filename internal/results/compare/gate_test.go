@@ -205,3 +205,17 @@ func TestOnlyALatencyThatLeavesOutLostCallsFlattersTheBase(t *testing.T) {
 	}
 	expect.Same(t, "a mean, a percentile that counts them, a rate", fmt.Sprint(got), "[true false false]")
 }
+
+func TestTheSLOsPercentileDoesNotWeakenAGateOnLiveRuns(t *testing.T) {
+	var adjusted []Number
+	for _, percentile := range []string{"", "p95"} {
+		r, err := compareFixtures(t, repeats(5, fixture{}), repeats(5, fixture{scale: 1.2}), Options{Gates: []Gate{{"p90_ttft", 0.05}}, Percentile: percentile})
+		if err != nil || len(r.Regressions) != 1 {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		adjusted = append(adjusted, r.Figures[0].AdjustedP)
+	}
+	if adjusted[0] != adjusted[1] {
+		t.Errorf("adjusted p: %v", adjusted)
+	}
+}

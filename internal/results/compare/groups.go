@@ -115,7 +115,7 @@ func (c *comparison) groupMeasures() []Measure {
 	}
 	for _, f := range c.Figures {
 		perRequest := f.latency != nil && f.latency.Column != ""
-		isShownLatency := perRequest && (f.Primary || f.quantile == 0.9)
+		isShownLatency := perRequest && (f.Primary || c.isTail(&f.Measure))
 		if isShownLatency || f.Key == attainment {
 			list = append(list, f.Measure)
 		}

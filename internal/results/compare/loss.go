@@ -16,6 +16,7 @@ type coverage struct {
 	metrics.Measurement
 	served, lost []bool // by row: it completed inside the window; it was due but did not complete
 	unlisted     int    // lost calls without a row
+	cutOff       int64  // the calls among Lost that the two fields above leave out; see [comparison.excuseTimeLimit]
 }
 
 func (r *run) cover() {
@@ -98,7 +99,7 @@ type effort struct {
 
 func effortOf(side []*run) (e effort) {
 	for _, r := range side {
-		e.calls.missed += float64(r.Lost + r.Clipped)
+		e.calls.missed += float64(r.Lost - r.cutOff + r.Clipped)
 		e.calls.due += float64(r.Calls)
 		e.refused.missed += r.Figure(summarykey.AccountingRejected) + r.Figure(summarykey.AccountingFailed)
 		e.refused.due += r.Figure(summarykey.AccountingOffered)
@@ -144,6 +145,8 @@ func (c *comparison) weighWork() {
 			side.LessWork = fmt.Sprintf("left %s tokens unserved, against %s", human.Short(mine.tokens.missed), human.Short(other.tokens.missed))
 		case mine.refused.exceeds(other.refused) && mine.calls.missed >= other.calls.missed:
 			side.LessWork = fmt.Sprintf("rejected or failed %s calls in the whole run, against %s", human.Short(mine.refused.missed), human.Short(other.refused.missed))
+		default:
+			side.LessWork = c.fewerWithinLimit(i)
 		}
 	}
 	c.New.LessWork = cmp.Or(c.shared.fewerTasks, c.New.LessWork, c.shared.fewerCalls)

@@ -48,6 +48,7 @@ const (
 	goodput           = "goodput"
 	cacheHits         = "cache_hit_ratio"
 	attainment        = "attainment"
+	duration          = "duration"
 	gpuHours          = "gpu_hours"
 	cost              = "cost"
 	inputTokens       = "input_tokens"
@@ -75,6 +76,7 @@ var Rates = []Measure{
 var outcomes = []Measure{
 	{Key: attainment, Label: "SLO attainment", Unit: "share", Summary: summarykey.Attainment, Common: true,
 		Definition: "requests that meet the SLO ÷ requests that were due, lost ones included"},
+	{Key: duration, Label: "job time", Unit: "ms", Summary: summarykey.DurationMs, Common: true, Definition: "from the start of a batch job to the end of its last request"},
 	{Key: gpuHours, Label: "GPU-hours", Summary: summarykey.GPUHours, Common: true, Definition: "instances × GPUs of each × hours, over the whole run"},
 	{Key: cost, Label: "cost", Unit: "US$", Summary: summarykey.ScalingUSD, Common: true, Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour"},
 }
@@ -98,7 +100,7 @@ func (m *Measure) isCost() bool {
 
 func (m *Measure) dependsOnCache() bool { return m.Key == cacheHits || m.Key == uncachedTokens }
 
-func (m *Measure) higherIsBetter() bool { return m.latency == nil && !m.isCost() && !m.perUnit }
+func (m *Measure) higherIsBetter() bool { return m.Unit != "ms" && !m.isCost() }
 
 // measures lists all figures.
 func measures() (all []Measure) {
@@ -135,7 +137,7 @@ func Key(name string) (string, error) {
 	}
 	return "", fmt.Errorf("%q: want mean, p50, p75, p90, p95 or p99 of e2e, ttft, tpot, itl or makespan, such as p90_ttft, or one of %s",
 		name, strings.Join([]string{
-			attainment, cost, gpuHours, outputThroughput, requestThroughput, goodput,
+			attainment, cost, gpuHours, duration, outputThroughput, requestThroughput, goodput,
 			cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime,
 		}, ", "))
 }

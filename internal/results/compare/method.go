@@ -43,7 +43,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 		c.judgePairs()
 	default:
 		c.Method, c.Assumption = Stretches, "each tenth of the trace is an independent sample of its traffic"
-		if reason := cmp.Or(c.tooFewRequests(), c.longMemory()); reason != "" {
+		if reason := cmp.Or(c.oneJob(), c.tooFewRequests(), c.longMemory()); reason != "" {
 			c.NoVerdict = reason + "; " + cmp.Or(obstacle, c.adviseSeeds())
 		}
 	}
@@ -83,6 +83,14 @@ func (c *comparison) tooFewPaired(r *run) bool {
 	theirs := c.reference(r).Requests.Len
 	timedPair := r.partner != nil && r.Timed()
 	return !timedPair && min(theirs, r.Requests.Len) > 0 && float64(r.paired) < minPaired*float64(max(theirs, r.Requests.Len))
+}
+
+// oneJob returns a reason if the job's time is all that is judged. Parts of a run say nothing of it.
+func (c *comparison) oneJob() string {
+	if c.isBatchJob() && c.adaptsPrimary() {
+		return "a batch job is a single sample"
+	}
+	return ""
 }
 
 func (c *comparison) tooFewRequests() string {

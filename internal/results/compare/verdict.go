@@ -139,9 +139,9 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 		return stats.Repeats(base, new, seed), ""
 	case c.Method == Repeats, c.Method == Crossed && hasLiveRepeats:
 		return stats.Welch(base, new), ""
-	case c.draws == nil, f.perUnit, f.isCost() && !f.Primary && !slices.ContainsFunc(c.all, (*run).scales):
+	case c.draws == nil, f.perUnit, f.Key == duration && !f.Primary, f.isCost() && !f.Primary && !slices.ContainsFunc(c.all, (*run).scales):
 		return untested, ""
-	case f.isCost():
+	case f.isCost(), f.Key == duration:
 		return untested, "a run has only one total" + needsSeeds
 	case f.Key == attainment && slices.ContainsFunc(c.all, func(r *run) bool { return r.Targets().BoundsTasks() }):
 		return untested, "the SLO covers tasks" + needsSeeds

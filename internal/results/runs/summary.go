@@ -17,6 +17,13 @@ func (r *Run) section(key string, into any) bool {
 // Timed reports whether the run repeated its trace for a fixed time.
 func (r *Run) Timed() bool { return r.Summary.Get(summarykey.TasksProfile).IsObject() }
 
+// IsBatchJob reports whether all the work arrived at once, with no limit on concurrency. A log is none, because a
+// benchmark sends such a burst in order to measure latencies.
+func (r *Run) IsBatchJob() bool {
+	var l *metrics.Load
+	return !r.IsLog() && r.section(summarykey.Load, &l) && l.IsJob() && l.Concurrency == nil
+}
+
 // WholeRun counts the run's calls without regard to a window.
 func (r *Run) WholeRun() metrics.Measurement {
 	var a metrics.Accounting

@@ -4,60 +4,83 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Comparisons lays out the results of [compare.Systems] for a terminal or Markdown. Several get a column for each
-// system, and many, or several loads, a row. all gives every comparison in full, with definitions.
-func Comparisons(results []*compare.Result, all bool) (tables []page.Table) {
+// Compared holds the comparisons of two sides.
+type Compared struct {
+	Results []*compare.Result
+	report  *Report // without the data that only its page shows
+}
+
+// Compare compares two sides as a [Report] does. The runs must have been read with [compare.Columns].
+func Compare(base, changed []*runs.Run, o compare.Options) (_ Compared, err error) {
+	rep := newReport([][]*runs.Run{base, changed}, Options{Compare: o})
+	rep.comparisons, err = compare.Systems(base, changed, rep.options.Compare)
+	return Compared{rep.comparisons, rep}, err
+}
+
+// Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
+// several loads, a row. all gives every comparison in full, with definitions.
+func (c Compared) Tables(all bool) []page.Table {
 	const more = "For every figure and its definition, use compare --all."
-	first := results[0]
+	results, first := c.Results, c.Results[0]
+	tables := []page.Table{c.report.comparisonAnswer()}
 	needsRows := len(results) > mostInFull || len(results) > 1 && first.Load != ""
 	switch {
+	case all && len(results) == 1:
+		return slices.Concat(tables, Comparison(first, true), []page.Table{legend(first)})
 	case all:
-		if len(results) > 1 {
-			tables = append(tables, systemsTable(results))
-		}
+		tables = append(tables, systemsTable(results))
 		for _, r := range results {
-			tables = slices.Concat(tables, []page.Table{{Title: answerOf(r)}}, Comparison(r, true))
+			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, Comparison(r, true))
 		}
 		return append(tables, legend(first))
 	case needsRows && first.Groups == nil:
-		return []page.Table{{Findings: findingsOfMany(results)}, changesTable(results)}
+		return append(tables, page.Table{Findings: findingsOfMany(results)}, changesTable(results))
 	case len(results) > 1:
 		for _, r := range results {
 			t := heading(r, false)
-			t.Title = answerOf(r)
+			t.Title = pairTitle(r)
 			tables = slices.Concat(tables, []page.Table{t}, groupTables(r))
 		}
 		return append(tables, systemsTable(results), page.Table{Findings: findingsOfMany(results), Note: more})
 	}
-	answer := page.Table{Title: answerOf(first), Findings: findingsOf(first), HoldsCautions: true}
+	tables[0].Findings = findingsOf(first)
+	tables[0].HoldsCautions = true
 	last := page.Table{Note: human.Join(" ", largestParts(first.Parts), more)}
-	return slices.Concat([]page.Table{answer, heading(first, false), figureTable(first, false)}, groupTables(first), []page.Table{last})
+	return slices.Concat(tables, []page.Table{heading(first, false), figureTable(first, false)}, groupTables(first), []page.Table{last})
 }
 
-// answerOf sums up the verdicts of a comparison. Where a result is void, it only names the sides.
-func answerOf(r *compare.Result) string {
-	if findingsOf(r).Of(metrics.Void) != nil {
+// comparisonAnswer holds the answer of the page as text. It is empty without a comparison. A void takes the place
+// of the answer, as it does on the page.
+func (rep *Report) comparisonAnswer() page.Table {
+	switch {
+	case len(rep.comparisons) == 1 && isVoid(rep.comparisons[0]):
+		return page.Table{Title: titleOf(rep.comparisons[0])}
+	case rep.comparisons == nil, slices.ContainsFunc(rep.comparisons, isVoid):
+		return page.Table{}
+	}
+	a := rep.answerOfSeveral(rep.fleets)
+	return page.Table{Title: a.Headline + ".", Note: strings.Join(a.Reasons, " ")}
+}
+
+func isVoid(r *compare.Result) bool { return findingsOf(r).Of(metrics.Void) != nil }
+
+// pairTitle sums up one of several comparisons. Where a result is void, it only names the sides.
+func pairTitle(r *compare.Result) string {
+	if isVoid(r) {
 		return titleOf(r)
 	}
 	headline, _ := comparisonHeadline(r)
-	headline = human.Join(" at ", headline, r.Load)
-	isJudged := (r.NoVerdict == "" || isExact(r)) && !changesLoad(r)
-	if !isJudged {
-		return headline + "."
-	}
-	var primary []string
-	for _, f := range decidingFigures(r) {
-		primary = append(primary, page.Abbreviations.Replace(f.Label))
-	}
-	return human.Join("; ", human.Join(", judged by ", headline, page.ListOf(primary)), costEffect(r)) + "."
+	return human.Join("; ", headline, costEffect(r)) + "."
 }
 
 // largestParts names the parts of the mean E2E that changed most, or returns "" if none changed noticeably.

@@ -6,13 +6,14 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func screenOf(t *testing.T, all bool, results ...*compare.Result) string {
+func screenOf(t *testing.T, all bool, rep *Report) string {
 	t.Helper()
 	var b strings.Builder
-	check(t, page.WriteText(&b, Comparisons(results, all), false))
+	check(t, page.WriteText(&b, Compared{rep.comparisons, rep}.Tables(all), false))
 	return b.String()
 }
 
@@ -20,41 +21,113 @@ func TestAComparisonOpensWithItsAnswerAndItsCautions(t *testing.T) {
 	run := func(name, speedup string) string {
 		return onH100(t, name, "cluster.num_instances=1", "arrival.speedup=0.1", "limits.requests=60", "latency.speedup="+speedup)
 	}
-	r := reportOf(t, run("slow", "1"), run("quick", "2")).comparisons[0]
+	rep := reportOf(t, run("slow", "1"), run("quick", "2"))
+	r := rep.comparisons[0]
 	r.Base.Findings = nil
 	r.New.Findings = nil
-	brief := screenOf(t, false, r)
+	brief := screenOf(t, false, rep)
 	if !strings.HasPrefix(brief, "On this trace, quick does better than slow, judged by p90 E2E") || strings.Count(brief, "\n") > 30 {
 		t.Error(brief)
 	}
 	wantAll(t, brief, "on other traffic: ")
 	for _, detail := range []string{compare.TTFT.Definition[:20], "\n  tokenization ", "The same requests, paired"} {
 		expect.Same(t, detail, strings.Contains(brief, detail), false)
-		expect.Same(t, detail, strings.Contains(screenOf(t, true, r), detail), true)
+		expect.Same(t, detail, strings.Contains(screenOf(t, true, rep), detail), true)
 	}
 
 	r.New.Findings.Add("idle_instances", "Six instances were idle.")
-	above, below, _ := strings.Cut(screenOf(t, false, r), "\n\n")
+	above, below, _ := strings.Cut(screenOf(t, false, rep), "\n\n")
 	expect.Same(t, "the caution is beside the answer", strings.Contains(above, "! new: Six instances"), true)
 	expect.Same(t, "the caution is repeated", strings.Contains(below, "Six instances"), false)
 
 	r.New.Findings.Add("would_not_start", "The server would not start.")
-	expect.Same(t, "a void run wins", strings.Contains(screenOf(t, false, r), "does better"), false)
+	expect.Same(t, "a void run wins", strings.Contains(screenOf(t, false, rep), "does better"), false)
 }
 
 func TestGroupsAreShownForAnyNumberOfSystems(t *testing.T) {
-	var results []*compare.Result
-	r := reportOf(t, onH100(t, "a", "limits.requests=5"), onH100(t, "b", "limits.requests=5", "cluster.num_instances=2")).comparisons[0]
+	rep := reportOf(t, onH100(t, "a", "limits.requests=5"), onH100(t, "b", "limits.requests=5", "cluster.num_instances=2"))
+	r := rep.comparisons[0]
+	rep.comparisons = nil
 	r.Groups = []compare.Group{{Name: "long prompts"}}
 	for range mostInFull + 1 {
-		results = append(results, r)
-		expect.Same(t, "groups", strings.Count(screenOf(t, false, results...), "long prompts"), len(results))
+		rep.comparisons = append(rep.comparisons, r)
+		expect.Same(t, "groups", strings.Count(screenOf(t, false, rep), "long prompts"), len(rep.comparisons))
 	}
-	wantAll(t, screenOf(t, true, r), "routing and tokenization")
+	wantAll(t, screenOf(t, true, rep), "routing and tokenization")
 }
 
 func TestOnlyNoticeablePartsAreNamed(t *testing.T) {
 	b := &compare.Breakdown{Total: compare.Part{Base: 1000, New: 805}, Parts: []compare.Part{
 		{Name: "queue", Base: 100, New: 200}, {Name: "prefill", Base: 400, New: 405}, {Name: "decode", Base: 500, New: 200}}}
 	expect.Same(t, "parts", largestParts(b), "The mean E2E changes by −195 ms, mainly in decode (−300 ms) and queue (+100 ms).")
+}
+
+// compared returns what "reprise compare" makes of two folders, and its screen on one line.
+func compared(t *testing.T, base, changed string) (*compare.Result, string) {
+	t.Helper()
+	sides, err := runs.OpenGroups([][]string{{base}, {changed}}, compare.Columns)
+	check(t, err)
+	c, err := Compare(sides[0], sides[1], compare.Options{})
+	check(t, err)
+	var b strings.Builder
+	check(t, page.WriteText(&b, c.Tables(false), false))
+	return c.Results[0], strings.Join(strings.Fields(b.String()), " ")
+}
+
+func TestTheTerminalAndThePageShareTheFirstLineAndThePercentile(t *testing.T) {
+	for sla, want := range map[string][2]string{
+		"{ttft_ms: 100000, attain: 0.95}": {"small and large meet the SLO; small costs least", "p95_e2e"},
+		"{ttft_ms: 100000}":               {"On this trace, large does better than small, judged by p90 E2E", "p90_e2e"},
+	} {
+		small, large := onH100(t, "small", "sla="+sla), onH100(t, "large", "sla="+sla, "cluster.num_instances=4")
+		result, screen := compared(t, small, large)
+		rep := reportOf(t, small, large)
+		headline := rep.opening().Answer.Headline
+		if !strings.HasPrefix(headline, want[0]) || !strings.HasPrefix(screen, headline+". ") || rep.Tables()[0].Title != headline+"." {
+			t.Errorf("the page opens with %q, its tables with %q, and the terminal with %.120q: want %q", headline, rep.Tables()[0].Title, screen, want[0])
+		}
+		expect.Same(t, "the first primary figure", result.Figures[0].Key, want[1])
+		expect.Same(t, "p90 is shown", strings.Contains(screen, "p90"), want[1] == "p90_e2e")
+	}
+}
+
+func TestTheFirstLineNamesOnlyTheFiguresThatDecided(t *testing.T) {
+	for want, verdicts := range map[string][2]compare.Verdict{
+		"b does worse than a, judged by p90 TPOT":                                       {compare.Slower, compare.NotShown},
+		"b does better than a, judged by p90 TTFT":                                      {compare.Withheld, compare.Faster},
+		"b does partly better and partly worse than a, judged by p90 TPOT and p90 TTFT": {compare.Slower, compare.Faster},
+		"No difference shown for b against a":                                           {compare.Same, compare.NotShown},
+	} {
+		r := &compare.Result{Method: compare.Repeats, Base: compare.Side{Name: "a"}, New: compare.Side{Name: "b"}}
+		for i, l := range []*compare.Latency{compare.TPOT, compare.TTFT} {
+			r.Figures = append(r.Figures, compare.Figure{Measure: compare.Measure{Label: "p90 " + l.Label}, Primary: true, Estimate: compare.Estimate{Verdict: verdicts[i]}})
+		}
+		got, _ := comparisonHeadline(r)
+		expect.Same(t, verdicts, got, want)
+	}
+}
+
+func TestABatchJobIsJudgedByItsEndAndItsWholeCost(t *testing.T) {
+	job := func(name string, set ...string) string {
+		return onH100(t, name, append(set, "arrival.process=burst", "cluster.num_instances=1")...)
+	}
+	// A smaller batch gives each request its tokens sooner, and ends the job later.
+	result, screen := compared(t, job("wide"), job("narrow", "engine.max_num_seqs=2"))
+	wantAll(t, screen, "On this trace, narrow does worse than wide, judged by job time. ")
+	expect.Same(t, "primary figures", []bool{result.Figures[0].Primary, result.Figures[1].Primary}, []bool{true, false})
+
+	// An hour costs 1.5 times as much, and the job takes half as long.
+	const deadline = "sla={ttft_ms: null, itl_ms: null, e2e_ms: 3600000, attain: 1}"
+	_, screen = compared(t, job("slow", deadline), job("quick", deadline, "latency.speedup=2", "cluster.usd_per_gpu_hour=3"))
+	wantAll(t, screen, "slow and quick meet the SLO; quick costs least", "the cost of the run falls")
+}
+
+func TestLiveRunsWithoutAVerdictHaveNoWinnerByTheSLO(t *testing.T) {
+	const sla = "sla={ttft_ms: 100000, attain: 0.95}"
+	rep := reportOf(t, onH100(t, "small", sla), onH100(t, "large", sla, "cluster.num_instances=4"))
+	c := rep.comparisons[0]
+	c.Base.Live = true
+	c.New.Live = true
+	c.Method = compare.Single
+	expect.Same(t, "headline", rep.opening().Answer.Headline, "No verdict on large against small")
 }

@@ -5,6 +5,6 @@
 // [Report.Tables], and its plots at [Report.Plots]. page.go and sections.go assemble the HTML page. The
 // page embeds the scripts in assets, and pack.go packs the requests for them.
 //
-// [Comparisons] returns the tables of "reprise compare". csv.go, timeline.go and benchmark.go export
+// [Compare] returns the results and the tables of "reprise compare". csv.go, timeline.go and benchmark.go export
 // results for other tools. check.sh opens pages in a browser, and reads exports with those tools.
 package report

@@ -18,14 +18,16 @@ const noticeable = 0.01
 // answerOfTwo gives the verdict on two sides, and the largest effect of the change between them with its interval.
 func (rep *Report) answerOfTwo(c *compare.Result) (a page.Answer) {
 	a.Headline, a.Style = comparisonHeadline(c)
-	f := largestEffect(c)
-	if f == nil {
-		return a
+	effect := ""
+	if f := largestEffect(c); f != nil {
+		name := page.Abbreviations.Replace(f.Label)
+		effect = name + " " + movement(float64(f.Ratio))
+		if f.Low.Known() {
+			a.Range = "The 95 % interval of that change of " + name + " is " + human.Change(float64(f.Low)) + " to " + human.Change(float64(f.High)) + "."
+		}
 	}
-	effect := page.Abbreviations.Replace(f.Label) + " " + movement(float64(f.Ratio))
-	a.Reasons = []string{rep.changeOf(c) + ", " + human.Join(" and ", effect, rep.priceEffect(c)) + "."}
-	if f.Low.Known() {
-		a.Range = "The 95 % interval of that change of " + page.Abbreviations.Replace(f.Label) + " is " + human.Change(float64(f.Low)) + " to " + human.Change(float64(f.High)) + "."
+	if effects := human.Join(" and ", effect, rep.priceEffect(c)); effects != "" {
+		a.Reasons = []string{rep.changeOf(c) + ", " + effects + "."}
 	}
 	return a
 }
@@ -152,9 +154,9 @@ func largestEffect(c *compare.Result) *compare.Figure {
 }
 
 // priceEffect words the change of the price of an hour if both fleets have one and keep their size. The cost of
-// such a run also counts the time in which its queues drain. For other fleets it is [costEffect].
+// such a run also counts the time in which its queues drain. For other fleets, and for a batch job, it is [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
-	if len(rep.fleets) != 2 || slices.ContainsFunc(rep.runs, (*run).resized) {
+	if len(rep.fleets) != 2 || rep.anyRun((*run).resized) || rep.anyRun((*run).IsBatchJob) {
 		return costEffect(c)
 	}
 	base, _ := rep.costs(rep.fleets[0].runs)
@@ -208,7 +210,11 @@ func (rep *Report) ranges() string {
 			parts = append(parts, rep.tail()+" "+strings.ToUpper(l.Key)+" is "+span)
 		}
 	}
-	if parts == nil {
+	switch {
+	case parts != nil:
+	case rep.anyRun(func(r *run) bool { return r.Figure(summarykey.AccountingCompleted) > 0 }):
+		return "The runs state no " + rep.tail() + " latency"
+	default:
 		return "No request completed"
 	}
 	return "Depending on " + cmp.Or(page.ListOf(rep.topics()), "the run") + ", " + page.ListOf(parts)
@@ -221,28 +227,30 @@ func between(low, high string) string {
 	return low + " to " + high
 }
 
-// decidingFigures returns the primary figures that were measured, except for changes within the model's error.
-func decidingFigures(c *compare.Result) []compare.Figure {
-	return slices.DeleteFunc(slices.Clone(c.Figures), func(f compare.Figure) bool {
-		isMeasuredPrimary := f.Primary && f.Verdict != compare.NotMeasured
-		return !isMeasuredPrimary || f.Verdict != compare.Same && c.WithinModelError(&f)
-	})
-}
-
-// comparisonHeadline sums up the verdicts on the [decidingFigures].
+// comparisonHeadline sums up the verdicts on the primary figures, and names those that are better or worse. A change
+// within the model's error decides nothing.
 func comparisonHeadline(c *compare.Result) (text, style string) {
-	var better, worse, decided bool
+	var better, worse, tested bool
+	var deciding []string
 	exact := isExact(c)
-	for _, f := range decidingFigures(c) {
-		if exact && f.Unit == "ms" {
-			better = better || f.Ratio < 1-noticeable
-			worse = worse || f.Ratio > 1+noticeable
-		} else {
-			better = better || f.Verdict.Better()
-			worse = worse || f.Verdict.Worse()
-			decided = decided || f.Verdict == compare.NotShown || f.Verdict == compare.Same
+	for _, f := range c.Figures {
+		isMeasuredPrimary := f.Primary && f.Verdict != compare.NotMeasured
+		if !isMeasuredPrimary || f.Verdict != compare.Same && c.WithinModelError(&f) {
+			continue
 		}
+		isBetter, isWorse := f.Verdict.Better(), f.Verdict.Worse()
+		if exact && f.Unit == "ms" {
+			isBetter = f.Ratio < 1-noticeable
+			isWorse = f.Ratio > 1+noticeable
+		}
+		if isBetter || isWorse {
+			deciding = append(deciding, page.Abbreviations.Replace(f.Label))
+		}
+		better = better || isBetter
+		worse = worse || isWorse
+		tested = tested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
 	}
+	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(deciding))
 	subject := c.New.Name
 	if exact {
 		subject = "On this trace, " + subject
@@ -255,13 +263,13 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	case changesLoad(c):
 		return c.New.Name + " has a different load from " + c.Base.Name, ""
 	case better && worse:
-		return subject + " does partly better and partly worse than " + c.Base.Name, ""
+		return subject + " does partly better and partly worse than " + base, ""
 	case better:
-		return subject + " does better than " + c.Base.Name, page.Good
+		return subject + " does better than " + base, page.Good
 	case worse:
-		return subject + " does worse than " + c.Base.Name, page.Bad
-	case decided && c.NoVerdict == "":
-		return "No difference shown for " + c.New.Name + " against " + c.Base.Name, ""
+		return subject + " does worse than " + base, page.Bad
+	case tested && c.NoVerdict == "":
+		return "No difference shown for " + c.New.Name + " against " + base, ""
 	}
-	return "No verdict on " + c.New.Name + " against " + c.Base.Name, ""
+	return "No verdict on " + c.New.Name + " against " + base, ""
 }

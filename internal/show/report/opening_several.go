@@ -143,7 +143,8 @@ func (rep *Report) topics() (topics []string) {
 }
 
 // answerOfSeveral says what changed between the systems and by how much, and then how they fare against
-// their targets. Repetitions of one system are judged by the target alone.
+// their targets. Repetitions of one system are judged by the target alone. Its headline is the first line of a
+// comparison, on the page and in a terminal.
 func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	target, picksOne := rep.targetAnswer(systems)
 	var a page.Answer
@@ -158,7 +159,7 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	}
 	switch {
 	case target.Headline == "":
-	case rep.shareWasChosen() && picksOne && sameTraffic(systems): // the faster system may not be the one to take
+	case rep.shareWasChosen() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive): // the faster system may not be the one to take
 		if a.Reasons == nil {
 			a.Reasons = []string{a.Headline + "."}
 		}
@@ -172,6 +173,9 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	}
 	return a
 }
+
+// isUndecidedLive reports whether live runs allow no verdict. Which of them meets an SLO then names no winner either.
+func isUndecidedLive(c *compare.Result) bool { return (c.Base.Live || c.New.Live) && c.NoVerdict != "" }
 
 // shareWasChosen reports whether the user said which share of the requests must meet the bounds.
 func (rep *Report) shareWasChosen() bool {
@@ -251,9 +255,16 @@ func sameTraffic(systems []system) bool {
 	return page.All(systems, func(s system) bool { return s.runs[0].Digest() == first.Digest() && s.runs[0].load() == first.load() })
 }
 
-// cheapest names the system whose hour costs clearly least, if all have a price, the same traffic and the same targets.
+// cheapest names the system whose hour or batch job costs clearly least, if all have a price, the same traffic and the same targets.
 func (rep *Report) cheapest(systems []system) string {
-	cost := func(s system) float64 { return rep.price(s.runs[0]) * rep.gpus(s.runs[0]) }
+	cost := func(s system) float64 {
+		return meanOf(s.runs, func(r *run) float64 {
+			if r.IsBatchJob() {
+				return rep.price(r) * rep.gpus(r) * r.Figure(summarykey.DurationMs)
+			}
+			return rep.price(r) * rep.gpus(r)
+		})
+	}
 	first := systems[0].runs[0]
 	comparable := func(s system) bool {
 		return cost(s) > 0 && s.runs[0].Targets().String() == first.Targets().String()

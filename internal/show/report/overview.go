@@ -93,8 +93,10 @@ func (rep *Report) overviewTables() []page.Table {
 	o := rep.openingOfSeveral()
 	t := rep.overview()
 	t.Title = o.Lead
-	t.Note = strings.Join(o.Answer.Reasons, " ")
-	return []page.Table{{Findings: o.Findings}, t, {Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."}}
+	if rep.comparisons == nil { // else the answer has them
+		t.Note = strings.Join(o.Answer.Reasons, " ")
+	}
+	return []page.Table{rep.comparisonAnswer(), {Findings: o.Findings}, t, {Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."}}
 }
 
 // changesTable has a row for each side of many comparisons: the primary figures, and for a new side their

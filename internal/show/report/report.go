@@ -15,7 +15,7 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a report reads.
-var Columns = compare.Columns.With(runs.Columns{Texts: []string{"bucket", "reason"}, Numbers: []string{"instance", "prefill_instance", "cached_tokens"}})
+var Columns = compare.Columns.With(runs.Columns{Numbers: []string{"instance", "prefill_instance", "cached_tokens"}})
 
 // Options configure a report.
 type Options struct {
@@ -51,6 +51,19 @@ type run struct {
 // New loads the data for a report and compares each later group of runs with the first. The runs must
 // have been read with [Columns].
 func New(groups [][]*runs.Run, o Options) (*Report, error) {
+	rep := newReport(groups, o)
+	for _, group := range groups[1:] {
+		results, err := compare.Systems(groups[0], group, rep.options.Compare)
+		if err != nil && !errors.Is(err, compare.ErrNoCommonLoad) {
+			return nil, err
+		}
+		rep.comparisons = append(rep.comparisons, results...)
+	}
+	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].read() })
+}
+
+// newReport sorts runs into systems, and chooses the percentile by which those are compared.
+func newReport(groups [][]*runs.Run, o Options) *Report {
 	rep := &Report{options: o}
 	for i, group := range groups {
 		for _, r := range group {
@@ -71,16 +84,9 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 		}
 	}
 	if rep.shareWasChosen() {
-		o.Compare.Percentile = rep.sloTail()
+		rep.options.Compare.Percentile = rep.sloTail()
 	}
-	for _, group := range groups[1:] {
-		results, err := compare.Systems(groups[0], group, o.Compare)
-		if err != nil && !errors.Is(err, compare.ErrNoCommonLoad) {
-			return nil, err
-		}
-		rep.comparisons = append(rep.comparisons, results...)
-	}
-	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].read() })
+	return rep
 }
 
 func (r *run) read() (err error) {
@@ -114,7 +120,7 @@ func (rep *Report) Tables() []page.Table {
 		first.Title = a.Headline
 		first.Note = strings.Join(a.Reasons, " ")
 	}
-	return slices.Concat([]page.Table{first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+	return slices.Concat([]page.Table{rep.comparisonAnswer(), first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
 }
 
 func (rep *Report) comparisonTables() (tables [][]page.Table) {
