@@ -70,6 +70,27 @@ func styleFault(node ast.Node) string {
 	return ""
 }
 
+// typedCodes are the codes of the findings that follow from a typed fact. Only typedCodeOwners may look for them.
+var (
+	typedCodes      = []string{"overload", "would_not_start", "load_not_reached", "not_steady"}
+	typedCodeOwners = regexp.MustCompile(`^\.\./(metrics|internal/results)/`)
+)
+
+// writtenCodes returns the expressions of a node that may be the code of a finding which it writes.
+func writtenCodes(node ast.Node) []ast.Expr {
+	switch n := node.(type) {
+	case *ast.CallExpr:
+		if method, ok := n.Fun.(*ast.SelectorExpr); ok && slices.Contains([]string{"Add", "AddAtMost"}, method.Sel.Name) {
+			return n.Args
+		}
+	case *ast.KeyValueExpr:
+		if types.ExprString(n.Key) == "Code" {
+			return []ast.Expr{n.Value}
+		}
+	}
+	return nil
+}
+
 // styleFaults checks a file. If source is nil, it is read from the disk.
 func styleFaults(t *testing.T, name string, source any) (faults []string) {
 	positions := token.NewFileSet()
@@ -77,8 +98,16 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var written []ast.Expr
 	for node := range ast.Preorder(file) {
-		if fault := styleFault(node); fault != "" {
+		fault := styleFault(node)
+		written = append(written, writtenCodes(node)...)
+		code, isLiteral := node.(*ast.BasicLit)
+		isLookedFor := isLiteral && slices.Contains(typedCodes, literal(code)) && !slices.Contains(written, ast.Expr(code))
+		if isLookedFor && !typedCodeOwners.MatchString(name) {
+			fault = "the finding " + code.Value + " is looked for: want Summary.Strain or slo.Facts"
+		}
+		if fault != "" {
 			faults = append(faults, positions.Position(node.Pos()).String()+": "+fault)
 		}
 	}
@@ -109,21 +138,27 @@ func TestStyleOfThePages(t *testing.T) {
 	}
 }
 
-func TestStyleRulesRefuseOnlyPackedCodeAndRetiredPhrases(t *testing.T) {
+func TestStyleRulesRefuseOnlyWhatTheyName(t *testing.T) {
 	for statement, want := range map[string]int{
-		"if read(); ok {}":              1,
-		"if n++; ok {}":                 1,
-		"if ok {} else if n = 1; ok {}": 1,
-		"switch n = 1; {}":              1,
-		"a, b, c := 1, 2, 3":            1,
-		`r.Figure("usd")`:               1,
-		`say("Memory\nshare")`:          1,
-		`say("--idle-cap")`:             0,
-		`say("idle capacity")`:          0,
-		"if err := read(); ok {}":       0,
-		"a, b, c := read()":             0,
-		"a, b = b, a":                   0,
-		"r.Figure(summarykey.USD)":      0,
+		"if read(); ok {}":                     1,
+		"if n++; ok {}":                        1,
+		"if ok {} else if n = 1; ok {}":        1,
+		"switch n = 1; {}":                     1,
+		"a, b, c := 1, 2, 3":                   1,
+		`r.Figure("usd")`:                      1,
+		`say("Memory\nshare")`:                 1,
+		`ok = found.Has("overload")`:           1,
+		`ok = f.Code != "not_steady"`:          1,
+		`codes = []string{"would_not_start"}`:  1,
+		`found.Add("load_not_reached", "")`:    0,
+		`f = Finding{Code: "would_not_start"}`: 0,
+		`ok = found.Has("rejected")`:           0,
+		`say("--idle-cap")`:                    0,
+		`say("idle capacity")`:                 0,
+		"if err := read(); ok {}":              0,
+		"a, b, c := read()":                    0,
+		"a, b = b, a":                          0,
+		"r.Figure(summarykey.USD)":             0,
 	} {
 		if got := styleFaults(t, "a.go", "package a; func f() {"+statement+"}"); len(got) != want {
 			t.Errorf("%s: %q, want %d", statement, got, want)

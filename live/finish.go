@@ -200,8 +200,8 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	}
 	one.examine()
 	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.Load != nil }); i >= 0 {
-		one.Summary.SetLoad(h.events[i].Load.Load)
 		one.Summary.Findings.Join(h.events[i].Load.Findings...)
+		one.Summary.SetLoad(h.events[i].Load.Load)
 		judgeSLO(one.Summary)
 	} else {
 		h.describeCutLoad(one.Summary)
@@ -233,7 +233,7 @@ func (h *history) describeCutLoad(s *metrics.Summary) {
 		l.Tasks = len(all)
 		l.SpanS = (all[len(all)-1] - all[0]) / 1000
 	}
-	s.Load = l
+	s.SetLoad(l)
 	s.Findings.Add("load_not_reached", "The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
 

@@ -213,11 +213,12 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
 	// A journal's events cannot give the driver's findings, so those are logged as well.
-	earlier := len(one.Summary.Findings)
+	earlier := slices.Clone(one.Summary.Findings)
 	l.driver.Describe(one.Summary)
 	b.tally.DescribeStart(one.Summary)
 	judgeSLO(one.Summary)
-	b.journal.add(entry{Load: &loadRun{one.Summary.Load, slices.Clone(one.Summary.Findings[earlier:])}})
+	added := slices.DeleteFunc(slices.Clone(one.Summary.Findings), func(f metrics.Finding) bool { return slices.Contains(earlier, f) })
+	b.journal.add(entry{Load: &loadRun{one.Summary.Load, added}})
 	return one, c, nil
 }
 

@@ -13,18 +13,10 @@ import (
 func (t *Tally) findings(s *Summary, uses []Use) {
 	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, &s.Findings)
 	t.quarters.describe(s, t.setup.ClosedLoop)
-	advice := slices.Repeat([]string{"add instances or lower the load"}, len(t.groups))
 	for from, to := range poolsOf(uses) {
 		if s.isLopsided(s.PerInstance[from:to], uses[from:to]) {
-			advice[uses[from].Bucket] = "try another router before you add instances, because this one left some underused"
+			s.PerBucket[uses[from].Bucket].lopsided = true
 		}
-	}
-	for i, g := range t.groups {
-		if !t.setup.ClosedLoop {
-			g.overload.finding(&s.PerBucket[i], s.within(s.PerBucket[i].Name, ""), advice[i], &s.Findings)
-		}
-	}
-	for from, to := range poolsOf(uses) {
 		s.findIdle(s.PerInstance[from:to], uses[from:to])
 	}
 	s.findIdleBuckets()

@@ -101,6 +101,12 @@ func TestAWaitIsLongAboveTwoSecondsOrTenForAClient(t *testing.T) {
 	}
 }
 
+// toldOf returns the findings of a bucket with some periods among so many requests.
+func toldOf(o *overload, requests int64) string {
+	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: o.worstAmong(requests)}}}
+	return told(s.describeBuckets())
+}
+
 func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 	// A stretch has its requests 1 ms apart, the delayed ones first.
 	type stretch struct {
@@ -135,18 +141,14 @@ func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 				o.add(&r)
 			}
 		}
-		var found Findings
-		o.finding(&BucketSummary{Requests: c.requests}, "", "add instances or lower the load", &found)
-		expect.Says(t, c, told(found), c.want)
+		expect.Says(t, c, toldOf(&o, c.requests), c.want)
 	}
 	for requests, want := range map[int64]string{100: "90 requests arrived at once", 101: "exceeded the capacity"} {
 		var o overload
 		for range 90 {
 			o.add(&Row{AdmitMs: 3000})
 		}
-		var found Findings
-		o.finding(&BucketSummary{Requests: requests}, "", "add instances or lower the load", &found)
-		expect.Says(t, requests, told(found), want)
+		expect.Says(t, requests, toldOf(&o, requests), want)
 	}
 }
 

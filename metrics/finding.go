@@ -21,6 +21,8 @@ type Finding struct {
 	Weight Weight `json:"weight"`
 	// Setting is the key that a finding no_effect is about, if the configuration alone shows it.
 	Setting string `json:"setting,omitempty"`
+	// Assumption names the guess of a trace's reader that the finding states, as in the trace's report.
+	Assumption string `json:"assumption,omitempty"`
 	// Advice is the part of Text that names a flag or a key to set, with that key.
 	Advice advice.Advice `json:"advice,omitzero"`
 }

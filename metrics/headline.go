@@ -48,6 +48,16 @@ func (s *Summary) claims() (list []claim) {
 	return list
 }
 
+// shareRounding is the rounding error by which an attainment may fall short of the share that an SLO requires.
+const shareRounding = 1e-12
+
+// Headline returns the first line of a run, on a screen and in a report. It is "" if the run shows nothing, or if it has
+// no SLO and a void finding speaks for it.
+func (s *Summary) Headline() string {
+	sentence, _ := headline(s)
+	return sentence
+}
+
 // headline returns the answer of a run, which has the attainment that decides if there is an SLO, and the
 // rows with the other attainments.
 func headline(s *Summary) (sentence string, rows [][2]string) {
@@ -65,17 +75,22 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
 		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
 	}
-	sentence = fmt.Sprintf("%s of %s are %s.", human.Attainment(lowest.share), lowest.of, lowest.within)
+	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.share), lowest.of, lowest.within)
 	share := s.Goodput.SLA.Share()
 	required := fmt.Sprintf(" It requires %.6g %%.", 100*share)
 	switch {
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil: // a void has opened the screen already
+		sentence = attained + "."
+	case *s.Meets && s.Logged.misses(share):
+		logged := s.Logged.Attainment
+		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s, against %s%s in the log.%s",
+			attained, human.Attainment(logged.Measured), human.InClass(logged.Class), required)
 	case *s.Meets:
-		sentence = "The SLO is met: " + sentence + required
+		sentence = "The SLO is met: " + attained + "." + required
 	case lowest.share < share:
-		sentence = "The SLO is missed: " + sentence + required
+		sentence = "The SLO is missed: " + attained + "." + required
 	default:
-		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + sentence
+		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + attained + "."
 	}
 	return sentence, rows
 }
@@ -90,16 +105,16 @@ func (s *Summary) answerWithoutSLO() string {
 	requests := human.Counted(s.Measured.Calls, "request")
 	// A short run hides a slight overload, so a queue that did not grow is no proof near the capacity.
 	hasHeadroom := s.Expected != nil && !s.Expected.NearCapacity && !s.Expected.Unchecked
-	switch {
+	switch strain := s.Strain(); {
 	case s.Measured.Calls == 0 || s.Findings.Of(Void) != nil:
 		return ""
 	case s.Measured.Lost > 0:
 		return fmt.Sprintf("The fleet did not serve %s of %s.", human.Count(float64(s.Measured.Lost)), requests)
 	case s.answersWithJob():
 		return fmt.Sprintf("The job of %s ends after %s.", requests, human.Duration(s.DurationMs))
-	case s.Overloaded():
+	case strain == FellBehind:
 		return "The fleet cannot keep up with this load."
-	case s.Findings.Has("overload"):
+	case strain == Peaked, strain == Batched:
 		return "The fleet served " + requests + ", but some waited long in a queue."
 	case s.Saturation.State != nil && hasHeadroom:
 		return "The fleet keeps up: it served " + requests + " without a growing queue."

@@ -20,6 +20,9 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		SLA      *SLA
 		Elapsed  json.RawMessage `json:"elapsed_ms"`
 		Measured json.RawMessage
+		Buckets  []struct {
+			WorstPeriod json.RawMessage `json:"worst_period"`
+		} `json:"per_bucket"`
 	}{}
 	if err := json.Unmarshal(b, &head); err != nil {
 		return err
@@ -42,6 +45,9 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 			good = s.Goodput.Completed
 		}
 		s.Measured = s.Accounting.WholeRun(good, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
+	}
+	if err == nil && len(head.Buckets) > 0 && head.Buckets[0].WorstPeriod == nil {
+		s.interpretOlderStrain()
 	}
 	return err
 }
@@ -242,7 +248,9 @@ func (s *BucketSummary) fields() []field {
 		field{"passes", &s.Passes},
 		field{"busy_ms", &s.BusyMs},
 		field{"utilisation", &s.Utilisation},
-		field{"saturated", &s.Saturation})
+		field{"saturated", &s.Saturation},
+		field{"worst_period", added{&s.WorstPeriod}},
+		field{"lopsided", ifSet{&s.lopsided}})
 }
 
 // MarshalJSON implements [json.Marshaler].

@@ -48,6 +48,11 @@ func (l *Logged) Differs() bool {
 	})
 }
 
+// misses reports whether the log's own times attain less than a share. l may be nil.
+func (l *Logged) misses(share float64) bool {
+	return l != nil && l.Attainment != nil && l.Attainment.Measured < share-shareRounding
+}
+
 // facts returns the rows of the summary s. They name E2E only in place of TPOT.
 func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
 	if l == nil {

@@ -44,18 +44,36 @@ func (p *period) extend(by period) {
 	p.longestMs = max(p.longestMs, by.longestMs)
 }
 
+// Period is the time of arrivals in which a bucket delayed the most requests: `worst_period` in summary.json.
+type Period struct {
+	FromMs        float64 `json:"from_ms"`
+	ToMs          float64 `json:"to_ms"`
+	Requests      int64   `json:"requests"` // that arrived in it
+	LongestWaitMs float64 `json:"longest_wait_ms"`
+	Periods       int     `json:"periods"` // of overload in the bucket, with this one
+}
+
+// isBatchOf reports whether nearly all of so many requests arrived in the period, and at once.
+func (p *Period) isBatchOf(requests int64) bool {
+	return p.FromMs == p.ToMs && 10*p.Requests >= 9*requests
+}
+
 // when formats the period: in seconds, or in hours and minutes after the first hour.
-func (p *period) when() string {
+func (p *Period) when() string {
 	const hourMs = 3_600_000
-	from, to := human.Short(p.fromMs/1000)+" s", human.Short(p.toMs/1000)+" s"
-	if p.fromMs >= hourMs {
-		from = human.Clock(p.fromMs)
-		to = human.Clock(p.toMs)
+	from, to := human.Short(p.FromMs/1000)+" s", human.Short(p.ToMs/1000)+" s"
+	if p.FromMs >= hourMs {
+		from = human.Clock(p.FromMs)
+		to = human.Clock(p.ToMs)
 	}
-	if from == to {
-		return "at " + to
+	text := "at " + to
+	if from != to {
+		text = "from " + strings.Fields(from)[0] + " to " + to
 	}
-	return "from " + strings.Fields(from)[0] + " to " + to
+	if p.Periods > 1 {
+		text += fmt.Sprintf(", the worst of %d such periods", p.Periods)
+	}
+	return text
 }
 
 // overload finds the periods of overload among requests that come in order of arrival.
@@ -140,43 +158,14 @@ func (t *Tally) Overloads(longer *Summary) bool {
 	return false
 }
 
-// finding describes the overload of a bucket. where names it, or is "" if it is the only one.
-func (o *overload) finding(b *BucketSummary, where, advice string, found *Findings) {
+// worstAmong returns the worst period of a bucket with so many requests, or nil if its periods do not count.
+func (o *overload) worstAmong(requests int64) *Period {
 	o.endStretch()
 	o.endPeriod()
 	w := &o.worst
-	isJob := w.fromMs == w.toMs && w.requests > 0 && 10*w.requests >= 9*b.Requests
-	switch saturated := b.Saturation.State; {
-	case isJob:
-		found.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
-			w.requests, where, human.Duration(w.longestMs))
-	case o.countsAmong(b.Requests):
-		others := ""
-		if o.periods > 1 {
-			others = fmt.Sprintf(", the worst of %d such periods", o.periods)
-		}
-		found.Add("overload", "The load%s exceeded the capacity %s%s, when %d requests arrived and waited up to %s: %s.",
-			where, w.when(), others, w.requests, human.Duration(w.longestMs), advice)
-	case saturated != nil && *saturated:
-		found.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, advice)
+	p := &Period{FromMs: w.fromMs, ToMs: w.toMs, Requests: w.requests, LongestWaitMs: w.longestMs, Periods: o.periods}
+	if o.periods > 0 && (p.isBatchOf(requests) || o.countsAmong(requests)) {
+		return p
 	}
-}
-
-// Overloaded reports whether the fleet cannot keep up: its queue grows or stands, or its rate is not sustainable.
-func (s *Summary) Overloaded() bool { return s.Queue != nil || optional.Or(s.Saturation.State, false) }
-
-// weighOverload makes a note of the periods of overload that the target allows: the run reaches it, its
-// queue does not keep growing, and no quarter of an hour is far worse.
-func (s *Summary) weighOverload() {
-	const rounding = 1e-12
-	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-rounding
-	saturated := optional.Or(s.Saturation.State, false)
-	if !reached || saturated || s.Findings.Has("peak_missed") {
-		return
-	}
-	for i, f := range s.Findings {
-		if f.Code == "overload" {
-			s.Findings[i] = f.AtMost(Note)
-		}
-	}
+	return nil
 }

@@ -60,12 +60,12 @@ func TestOverloadThatTheTargetAllowsIsANote(t *testing.T) {
 		"saturated":   {good: 99, saturated: true, want: Caution},
 	} {
 		s := &Summary{Goodput: &Goodput{}, Measured: Measurement{Calls: 100, Good: c.good}, Saturation: Saturation{State: &c.saturated}}
-		s.Findings.Add("overload", "It waited.")
+		s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}}
 		if c.peak {
 			s.Findings.Add("peak_missed", "It dipped.")
 		}
-		s.weighOverload()
-		if got := s.Findings[0].Weight; got != c.want {
+		s.describeStrain()
+		if got := s.Findings[len(s.Findings)-1].Weight; got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

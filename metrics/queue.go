@@ -7,7 +7,7 @@ import (
 )
 
 // Queue describes requests that wait longer than they are served, while their SLO does not limit that wait:
-// `standing_queue` in summary.json. Such a load fails at any attainment.
+// `standing_queue` in summary.json. Such a load fails at any attainment, unless it is a job without an SLO.
 type Queue struct {
 	WaitMs    float64 `json:"mean_wait_ms"`
 	ServiceMs float64 `json:"mean_service_ms"`
@@ -19,19 +19,17 @@ func (q *Queue) String() string {
 		human.Duration(q.ServiceMs) + ": lower it, or allow that wait with an SLO on ttft or e2e."
 }
 
-// SetLoad adds the load of a run. The requests of a batch job are meant to wait, so it has no [Queue].
+// SetLoad adds the load of a run. Requests that all arrive at once are meant to wait, so they have no [Queue].
 func (s *Summary) SetLoad(l *Load) {
 	s.Load = l
 	if allAtOnce := l != nil && l.Concurrency == nil && l.SpanS == 0; allAtOnce {
 		s.Queue = nil
 	}
-	if s.Queue != nil && s.Goodput != nil {
-		s.Findings.Add("overload", "%v", s.Queue)
-	}
 	if s.Queue == nil && l != nil && l.SlotWaitMs > 0 {
 		s.countSlotWait()
 	}
 	s.openWaitMs = 0
+	s.describeStrain()
 }
 
 // countSlotWait applies the rule of a [Queue] to arrivals that wait for a slot, since no SLO limits that wait.
@@ -41,10 +39,7 @@ func (s *Summary) countSlotWait() {
 		w.e2eMs = s.Load.SlotWaitMs + s.Tasks.Makespan.Mean
 	}
 	s.Queue = w.queue()
-	if q := s.Queue; q != nil {
-		s.Findings.Add("overload", "The load is too high, because arrivals wait %s on average at the concurrency limit of %d and are served for only %s: add instances, raise the limit or lower the rate.",
-			human.Duration(q.WaitMs), *s.Load.Concurrency, human.Duration(q.ServiceMs))
-	}
+	s.queuesForSlots = s.Queue != nil
 }
 
 // leavesWaitOpen reports whether a request would meet its SLO after any wait. s may be nil. A class without

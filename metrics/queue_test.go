@@ -58,7 +58,7 @@ func TestOnlyAnSLOOnTPOTAloneOrNoneLeavesTheWaitOpen(t *testing.T) {
 	}
 }
 
-func TestAStandingQueueFailsALoadWithAnSLOUnlessAllArrivesAtOnce(t *testing.T) {
+func TestAStandingQueueFailsALoadUnlessAllArrivesAtOnce(t *testing.T) {
 	for i, c := range []struct {
 		load    *Load
 		goodput *Goodput
@@ -67,7 +67,9 @@ func TestAStandingQueueFailsALoadWithAnSLOUnlessAllArrivesAtOnce(t *testing.T) {
 	}{
 		{&Load{SpanS: 1}, &Goodput{}, true, "overload*wait 3.00 s on average and are served for only 2.00 s"},
 		{&Load{Concurrency: new(2)}, &Goodput{}, true, "overload"},
-		{nil, nil, true, ""},
+		{nil, nil, true, "overload"},
+		{&Load{Concurrency: new(2), WindowS: new(60.0)}, nil, true, "overload"},
+		{&Load{Concurrency: new(2)}, nil, true, ""}, // a job without an SLO
 		{&Load{}, &Goodput{}, false, ""},
 	} {
 		s := &Summary{Queue: &Queue{WaitMs: 3000, ServiceMs: 2000}, Goodput: c.goodput}
@@ -88,7 +90,7 @@ func TestTheWaitForASlotCountsAsAQueue(t *testing.T) {
 	} {
 		s := &Summary{openWaitMs: c.openMs}
 		s.Latencies.E2E.Mean = 100
-		s.SetLoad(&Load{Concurrency: new(2), SlotWaitMs: c.slotMs})
+		s.SetLoad(&Load{Concurrency: new(2), Rate: new(1.0), SpanS: 9, SlotWaitMs: c.slotMs})
 		expect.Equal(t, "queue", s.Queue, c.want)
 		expect.Same(t, c, s.Findings.Has("overload"), c.want != nil)
 	}

@@ -37,10 +37,7 @@ func (q *Queues) Stands(window int) bool {
 		return false
 	}
 	if q.grows == nil {
-		q.grows = new(slices.ContainsFunc(q.backlogs, func(b backlog) bool {
-			state := b.judge().State
-			return state != nil && *state
-		}))
+		q.grows = new(slices.ContainsFunc(q.backlogs, func(b backlog) bool { return new(b.judge()).holds() }))
 	}
 	return q.open[window].queue() != nil || *q.grows && q.all[window].queue() != nil
 }
@@ -50,7 +47,8 @@ func (q *Queues) Restate(s *Summary) {
 	if q.open == nil {
 		return
 	}
-	s.Findings = slices.DeleteFunc(s.Findings, func(f Finding) bool { return s.Queue != nil && f.Text == s.Queue.String() })
+	s.restated = true
+	s.queuesForSlots = false
 	s.Queue = q.open[0].queue()
 	s.openWaitMs = q.open[0].waitMs / max(1, q.all[0].calls)
 	s.SetLoad(s.Load)

@@ -239,6 +239,12 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 			s.Meets = meets
 		}
 	}
+	logged := func(attainment float64) func(*Summary) {
+		return func(s *Summary) {
+			judged(9, new(true))(s)
+			s.Logged = &Logged{Attainment: &AttainmentPair{Measured: attainment}}
+		}
+	}
 	const within = " % of 10 requests are within TTFT ≤ 100 ms."
 	job := func(s *Summary) { s.Load = &Load{Tasks: 10} }
 	unsaturated := func(e *Expected) func(*Summary) {
@@ -254,6 +260,8 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		finding, want string
 	}{
 		{change: judged(9, new(true)), want: "The SLO is met: 90.0" + within + " It requires 90 %."},
+		{change: logged(0.9), want: "The SLO is met: 90.0" + within + " It requires 90 %."},
+		{change: logged(0.8), want: "The SLO is met in the simulation, but missed in your log: 90.0 % of 10 requests are within TTFT ≤ 100 ms, against 80.0 % in the log. It requires 90 %."},
 		{change: judged(8, new(false)), want: "The SLO is missed: 80.0" + within + " It requires 90 %."},
 		{change: judged(9, new(false)), want: "The fleet cannot keep up with this load, so it misses the SLO. In this run, 90.0" + within},
 		{change: judged(9, nil), want: "90.0" + within},
@@ -264,7 +272,7 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		{change: unsaturated(&Expected{Unchecked: true}), want: "The fleet served 10 requests."},
 		{change: unsaturated(nil), want: "The fleet served 10 requests."},
 		{change: steady, finding: "interrupted"},
-		{change: steady, finding: "overload", want: "The fleet served 10 requests, but some waited long in a queue."},
+		{change: func(s *Summary) { s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}} }, want: "The fleet served 10 requests, but some waited long in a queue."},
 		{change: steady, lost: 1, want: "The fleet did not serve 1 of 10 requests."},
 		{change: func(s *Summary) { s.Saturation.State = new(true) }, want: "The fleet cannot keep up with this load."},
 		{change: func(s *Summary) { s.Latencies.TPOT.Median = 20 }, want: "The fleet served 10 requests, at a median of 50 output tok/s each."},
@@ -276,7 +284,6 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		if c.finding != "" {
 			s.Findings.Add(c.finding, "")
 		}
-		got, _ := headline(s)
-		expect.Same(t, "answer", got, c.want)
+		expect.Same(t, "answer", s.Headline(), c.want)
 	}
 }

@@ -70,9 +70,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	}
 	t.findings(s, run.Uses)
 	err := cmp.Or(t.perClass(s), t.latencies(s, run.Uses))
-	if !t.setup.SLA.BoundsTasks() { // else the tasks decide too
-		s.weighOverload()
-	}
+	s.describeStrain()
 	if err == nil {
 		s.Elapsed, err = t.elapsed(s)
 	}
@@ -229,6 +227,7 @@ func (t *Tally) bucket(i int, g *group, uses []Use, durationMs float64) (b Bucke
 	}
 	if !t.setup.ClosedLoop {
 		b.Saturation = g.queue.judge()
+		b.WorstPeriod = g.overload.worstAmong(b.Requests)
 	}
 	absentMs := 0.0
 	mine := func(u Use) bool { return int(u.Bucket) == i }

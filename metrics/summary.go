@@ -65,6 +65,10 @@ type Summary struct {
 	KnowsPrefixes bool
 
 	openWaitMs float64 // the mean wait in the servers that the SLO does not limit, until [Summary.SetLoad]
+
+	queuesForSlots bool     // the Queue is that of arrivals which wait for a slot
+	restated       bool     // the Queue is that under another SLO, by [Queues.Restate]
+	olderPeriods   Findings // in place of the worst periods, which older versions did not store
 }
 
 // Accounting counts every request of the trace by outcome:
@@ -126,6 +130,9 @@ type BucketSummary struct {
 	BusyMs          float64 // passes of all its instances
 	Utilisation     float64 // BusyMs / (instances × DurationMs)
 	Saturation      Saturation
+	WorstPeriod     *Period // nil unless requests queued for long; also in a closed loop and in summaries of older versions
+
+	lopsided bool // its router left some instances underused
 }
 
 // InstanceSummary holds the metrics of one instance.
@@ -148,7 +155,7 @@ type InstanceSummary struct {
 func (s *Summary) SetTasks(tasks *TaskSummary) {
 	s.Tasks = tasks
 	s.Findings.Join(tasks.findings...)
-	s.weighOverload()
+	s.describeStrain()
 }
 
 // GPUHours returns the fleet's total allocated GPU time.

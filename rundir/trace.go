@@ -126,8 +126,18 @@ func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 			if note.Rows != nil {
 				weight = metrics.WeightOfShare(*note.Rows, max(r.Rows, r.Calls))
 			}
-			found.AddAtMost(weight, "trace_reading", "%s", tasks.CheckReading(note.Text))
+			found.Join(readingFinding(r, note.Text).AtMost(weight))
 		}
 	}
 	return found
+}
+
+// readingFinding returns the finding that a reader's note becomes, with the name of the assumption that it states, if any.
+func readingFinding(r *trace.Report, note string) metrics.Finding {
+	var found metrics.Findings
+	found.Add("trace_reading", "%s", "Check how the trace was read: "+note+".")
+	if i := slices.IndexFunc(r.Assumptions, func(a trace.Assumption) bool { return a.Note == note }); i >= 0 {
+		found[0].Assumption = r.Assumptions[i].Name
+	}
+	return found[0]
 }

@@ -51,6 +51,13 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	l.SpanS = (m.lastMs - m.firstMs) / 1000
 	l.Level = 1
 	m.describeWindow(l, &s.Measured)
+	if c, ok := d.starts.(*cappedArrivals); ok {
+		l.HeldTasks = &c.held
+		if l.Rate != nil {
+			l.SlotWaitMs = c.waitMs / float64(max(1, c.started))
+		}
+	}
+	s.SetLoad(l)
 	var short metrics.Findings // why the run fell short of its load
 	switch {
 	case a.Users != nil:
@@ -76,7 +83,6 @@ func (d *Driver) Describe(s *metrics.Summary) {
 		s.Findings.Add("limit_counts_copies", "--limit also counts the copies that --scale adds, so each scale runs a different part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
 			human.Duration(1000*l.SpanS*l.Speedup))
 	}
-	s.SetLoad(l)
 }
 
 // judgeEmptyWindow sets the level of a run that ended during its warm-up, and says so.
@@ -214,12 +220,8 @@ func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findi
 func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	d := m.driver
 	w := &s.Measured
-	if c, ok := d.starts.(*cappedArrivals); ok {
-		l.HeldTasks = &c.held
+	if l.HeldTasks != nil {
 		s.Findings.Join(d.Findings()...)
-		if l.Rate != nil {
-			l.SlotWaitMs = c.waitMs / float64(max(1, c.started))
-		}
 	}
 	burst := m.asked.DrawnArrivals() != nil && m.asked.Rate == nil
 	measuredNothing := d.counts.Offered == 0 || math.IsNaN(w.EndMs) || w.EndMs <= w.StartMs
@@ -234,7 +236,8 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	}
 	if l.Level >= leastLevel {
 		drawn := float64(l.Tasks-1) / l.SpanS // the rate at which the tasks really started
-		if l.Rate != nil && drawn < leastLevel**l.Rate && !queuesForSlots(l, *s) {
+		queuesForSlots := l.SlotWaitMs > 0 && s.Overloaded()
+		if l.Rate != nil && drawn < leastLevel**l.Rate && !queuesForSlots {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
 				human.Plural(l.Tasks, m.task()), human.Short(drawn), m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
 		}
@@ -250,14 +253,6 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 		human.Plural(l.Tasks, m.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level,
 		m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 	return found
-}
-
-// queuesForSlots reports whether arrivals wait so long for a slot that the run counts as overloaded. SetLoad holds that
-// rule, so it is applied to a copy of the summary.
-func queuesForSlots(l *metrics.Load, s metrics.Summary) bool {
-	s.Findings = nil
-	s.SetLoad(l)
-	return l.SlotWaitMs > 0 && s.Queue != nil
 }
 
 // sustainAdvice says how to keep arrivals up until their load is steady. Tasks started over spanMs, and their load

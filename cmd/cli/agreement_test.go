@@ -91,7 +91,7 @@ func (q sameQuestion) check(t *testing.T) {
 	says("the first line of simulate", strings.HasPrefix(screen, "The SLO is met"))
 	says("the gate of simulate", passes)
 	screen, _ = answerTo(t, "report", dir)
-	says("report", strings.Contains(screen, "SLO met"))
+	says("report", strings.HasPrefix(screen, "The SLO is met"))
 	explained := jsonAnswer(t, "explain", dir)
 	says("explain", explained.Get("meets").Value())
 	says("the first sentence of explain", strings.HasPrefix(explained.Get("text").Str, "None of"))

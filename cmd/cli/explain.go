@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -183,7 +184,7 @@ func (f *explainFlags) explainRequest(cmd *cobra.Command, dir, request string) e
 // has none. dir is "" if the run wrote no files.
 func whyMissed(s *metrics.Summary, dir string) string {
 	switch {
-	case s.Meets == nil || *s.Meets || s.Findings.Has("would_not_start"):
+	case s.Meets == nil || *s.Meets || slo.Of(s).NoStart:
 		return ""
 	case dir == "":
 		return "add --out DIR, then run: reprise explain DIR"

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/show/studypage"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -157,7 +158,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
 	result.Findings.Join(slices.Concat(f.unused, replacedByAxes(base, grid))...)
-	if result.Findings.Has("would_not_start") {
+	if slo.OfFindings(result.Findings...).NoStart {
 		result.Repairs = space.Repairs(lab, base, grid)
 	}
 	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -35,7 +34,7 @@ const (
 // CapacityCheck says when a second run measures the throughput of the full fleet. A rate near that counts as saturated.
 type CapacityCheck uint8
 
-// The first two also check a run with the finding overload or concurrency_cap.
+// The first two also check a run that had a long queue, or has the finding concurrency_cap.
 const (
 	IfCrowded CapacityCheck = iota // on clear signs of a full fleet: for a short run, which the second would far outlast
 	IfBusy                         // whenever the fleet may be full: for repeated traffic, which stands for an endless load
@@ -67,19 +66,16 @@ func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary
 	load := s.observer.pressure
 	needsNoCrowd := s.options.CapacityCheck == IfBusy && !load.hasSlack()
 	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
-	mayBeFull := summary.Findings.Has("overload") || summary.Findings.Has("concurrency_cap") || isBusy
-	if !mayBeFull || slo.Of(summary).Overloaded {
+	mayBeFull := summary.Strain() != metrics.KeptUp || summary.Findings.Has("concurrency_cap") || isBusy
+	if !mayBeFull || summary.Overloaded() {
 		return nil
 	}
 	capacity, err := s.capacity(ctx, summary)
 	if err != nil || mostUtilization*capacity >= 1 {
 		return err
 	}
-	summary.Saturation.State = new(true)
-	summary.Saturation.Growth = max(0, 1-capacity)
-	summary.Saturation.Reason = fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*mostUtilization)
-	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "overload" })
-	summary.Findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", summary.Saturation.Reason)
+	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*mostUtilization)
+	summary.SetSaturated(reason, max(0, 1-capacity))
 	return nil
 }
 

@@ -34,10 +34,7 @@ func (s *Simulation) expect(ctx context.Context, r *Result) {
 	if line := s.openVerdict(ctx, summary, r.passError); line != "" {
 		summary.Expected = &metrics.Expected{NearCapacity: true}
 		r.Info.Expected = []string{line}
-		r.Info.ExpectedInBrief = "may be overloaded at the busiest times, if slower than predicted"
-		if summary.Findings.Has("overload") {
-			r.Info.ExpectedInBrief = "may keep up, but only if they are faster than predicted"
-		}
+		r.Info.ExpectedInBrief = flips[summary.Strain()].brief
 	}
 }
 

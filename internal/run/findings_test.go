@@ -174,7 +174,7 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 		{with(states, drafting("mtp", 1)), metrics.Summary{}, "aside for draft tokens"},
 		{with(windows, drafting("eagle", 1)), metrics.Summary{}, ""},
 		{windows, metrics.Summary{Preemptions: 1}, "window_pool*80 % "},
-		{windows, metrics.Summary{Findings: metrics.Findings{{Code: "overload"}}}, "window_pool"},
+		{windows, metrics.Summary{Queue: &metrics.Queue{}}, "window_pool"},
 		{with(windows, func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }), metrics.Summary{Preemptions: 1}, ""},
 		{with(windows, func(p *Pool) { p.Engine.EnablePrefixCaching = false }), metrics.Summary{}, "sized by its ratio"},
 	} {

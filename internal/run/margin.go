@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -23,14 +22,24 @@ const (
 	mostCallsToRepeat = 250_000
 )
 
+// flips says how real servers may differ from a run with each strain, in full and in brief. A batch has no capacity to
+// be near.
+var flips = map[metrics.Strain]struct{ outcome, brief string }{
+	metrics.KeptUp:     {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
+	metrics.Peaked:     {"would avoid the queue at its peak", "may avoid the queue at the peak, if faster than predicted"},
+	metrics.FellBehind: {"would keep up", "may keep up, but only if they are faster than predicted"},
+}
+
 // mayFlip reports whether the signs of the finished run leave open that its verdict flips within the range r
 // of its passes.
 func (s *Simulation) mayFlip(summary *metrics.Summary, r calibration.Range) bool {
 	load := s.observer.pressure
-	switch {
+	switch strain := summary.Strain(); {
 	case s.plan.Arrival.Mode != workload.ModeTrace || load.calls < fewestCallsToFlip:
 		return false
-	case summary.Findings.Has("overload"):
+	case strain == metrics.Batched, summary.Load.IsJob():
+		return false
+	case strain == metrics.Peaked, strain == metrics.FellBehind:
 		return !load.hopeless(r.Low)
 	}
 	return !load.light(r.High)
@@ -41,20 +50,20 @@ func (s *Simulation) openVerdict(ctx context.Context, summary *metrics.Summary, 
 	if repeatable := s.plan.Program == nil && s.observer.pressure.calls <= mostCallsToRepeat; !repeatable {
 		return ""
 	}
-	overloaded := summary.Findings.Has("overload")
-	factor, other := r.High, "would be overloaded"
-	if overloaded {
+	strain := summary.Strain()
+	queued := strain != metrics.KeptUp
+	factor := r.High
+	if queued {
 		factor = r.Low
-		other = "would keep up"
 	}
-	if !overloaded && s.peaksHold(ctx, summary, factor) {
+	if !queued && s.peaksHold(ctx, summary, factor) {
 		return ""
 	}
 	again, err := s.repeat(ctx, summary, factor, Variation{})
-	if err != nil || (again != keepsUp) == overloaded { // without a second result, the first stands
+	if err != nil || (again != keepsUp) == queued { // without a second result, the first stands
 		return ""
 	}
-	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if forward passes took %.2f times as long, which is within the model's error", other, factor)
+	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if forward passes took %.2f times as long, which is within the model's error", flips[strain].outcome, factor)
 }
 
 // peaksHold reports whether the busiest stretches show that the whole run would keep up with passes that take
@@ -109,18 +118,18 @@ func busiest(shares []float64, length int) (first int) {
 	return first
 }
 
-// strain says how a repeated run or a part of it fares.
-type strain int
+// repetition says how a repeated run or a part of it fares, measured against the whole run.
+type repetition int
 
 const (
-	keepsUp     strain = iota
-	smallPeak          // it is overloaded, but delays too few requests to count in the whole run
-	fallsBehind        // its overload would count in the whole run, or had not ended
+	keepsUp     repetition = iota
+	smallPeak              // it is overloaded, but delays too few requests to count in the whole run
+	fallsBehind            // its overload would count in the whole run, or had not ended
 )
 
 // repeat simulates the run or a part of it again, with passes that take factor times as long. It stops once it
 // has delayed enough requests, which nothing later can undo.
-func (s *Simulation) repeat(ctx context.Context, whole *metrics.Summary, factor float64, part Variation) (strain, error) {
+func (s *Simulation) repeat(ctx context.Context, whole *metrics.Summary, factor float64, part Variation) (repetition, error) {
 	p := *s.given.plan
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
@@ -146,9 +155,9 @@ func (s *Simulation) repeat(ctx context.Context, whole *metrics.Summary, factor 
 		return 0, err
 	case undecided.Err() != nil:
 		return fallsBehind, nil
-	case !r.Summary.Findings.Has("overload"):
+	case r.Summary.Strain() == metrics.KeptUp:
 		return keepsUp, nil
-	case slo.Of(r.Summary).Overloaded, tally.Overloads(whole):
+	case r.Summary.Overloaded(), tally.Overloads(whole):
 		return fallsBehind, nil
 	}
 	return smallPeak, nil

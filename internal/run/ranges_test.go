@@ -83,21 +83,22 @@ func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 }
 
 func TestOnlyAnOpenLoopOfTwentyCallsNearItsCapacityMayFlip(t *testing.T) {
-	overload := metrics.Findings{{Code: "overload"}}
+	overload, batch := &metrics.Period{ToMs: 1}, &metrics.Period{}
 	swamped := pressure{calls: 20}
 	swamped.late[lateSteps-1] = 20
 	for i, c := range []struct {
 		load  pressure
 		mode  string
-		found metrics.Findings
+		worst *metrics.Period
 		want  bool
 	}{
 		{pressure{calls: 20, peak: 0.3}, workload.ModeTrace, nil, true}, {pressure{calls: 19, peak: 0.3}, workload.ModeTrace, nil, false},
 		{pressure{calls: 20, peak: 0.29}, workload.ModeTrace, nil, false}, {pressure{calls: 20, peak: 0.3}, workload.ModeConcurrency, nil, false},
 		{pressure{calls: 20}, workload.ModeTrace, overload, true}, {swamped, workload.ModeTrace, overload, false},
+		{pressure{calls: 20}, workload.ModeTrace, batch, false},
 	} {
 		s := &Simulation{service: &service{plan: &Plan{Arrival: workload.Settings{Mode: c.mode}}, observer: &observer{pressure: &c.load}}}
-		r := &Result{Summary: &metrics.Summary{Findings: c.found}, Info: &rundir.Info{Expected: []string{}}}
+		r := &Result{Summary: &metrics.Summary{PerBucket: []metrics.BucketSummary{{WorstPeriod: c.worst}}}, Info: &rundir.Info{Expected: []string{}}}
 		r.passError, r.ttftError = calibration.Range{Low: 0.5, High: 2}, calibration.Range{Low: 0.25, High: 4}
 		s.expect(t.Context(), r)
 		expect.Same(t, "no request completed", r.Summary.Expected == nil, true)

@@ -1,8 +1,6 @@
 package run
 
 import (
-	"slices"
-
 	"github.com/reprise-sim/reprise/engine/radix"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -38,5 +36,5 @@ func (s *service) separateFindings(p *Pool, summary *metrics.Summary) {
 
 // shortOfMemory reports whether a run shows what a lack of KV cache causes.
 func shortOfMemory(s *metrics.Summary) bool {
-	return s.Preemptions > 0 || slices.ContainsFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "rejected" })
+	return s.Preemptions > 0 || s.Strain() != metrics.KeptUp || s.Findings.Has("rejected")
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -99,7 +100,7 @@ func (d *Diagnosis) Limits() *Limits {
 		l.Text = "The limit is the time of a forward pass: most of the latency would remain on an idle server."
 	case misses.Load, misses.Burst:
 		l.Text = "The limit is the load: requests slow each other down."
-		if i := slices.IndexFunc(d.Simulated.Findings, func(f metrics.Finding) bool { return f.Code == "overload" }); i >= 0 {
+		if i := slices.IndexFunc(d.Simulated.Findings, slo.OfStrain); i >= 0 {
 			l.Text = d.Simulated.Findings[i].Text
 		}
 	default:

@@ -108,7 +108,7 @@ func (s *Study) answer(ctx context.Context, sel *search.Selection, gpus int, max
 		return nil, err
 	}
 	if isTested {
-		a.Findings = fleet.Point.DowngradeTested(a.Findings, opposites, a.DependsOn)
+		a.Findings = sweep.DowngradeTested(a.Findings, opposites, a.DependsOn)
 	}
 	a.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
 	a.Results = sel.Results()

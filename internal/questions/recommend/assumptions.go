@@ -88,7 +88,7 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error {
 		v := variants[i]
 		o, err := sel.SizeWith(ctx, v.on, best, v.change, v.size, v.limit)
-		if o == nil || o.Findings().Has("would_not_start") {
+		if o == nil || o.Facts(&scope.Lab.Target).NoStart {
 			return err
 		}
 		*v.into = search.FleetOf(scope, o)

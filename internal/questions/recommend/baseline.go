@@ -14,14 +14,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// ofToday lists the findings of today's run that bear on the comparison with the answer.
-var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
+// ofToday lists the findings of today's run that bear on the comparison with the answer, besides a failure to start.
+var ofToday = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // baseline runs the configuration as it was given, if it says how many instances there are.
 func baseline(ctx context.Context, sel *search.Selection, a *Answer) (found metrics.Findings, err error) {
@@ -60,7 +61,8 @@ func baseline(ctx context.Context, sel *search.Selection, a *Answer) (found metr
 		}
 	}
 	for _, f := range o.Findings() {
-		if slices.Contains(ofToday, f.Code) && !slices.Contains(a.Findings, f) {
+		bears := slo.OfFindings(f).NoStart || slices.Contains(ofToday, f.Code)
+		if bears && !slices.Contains(a.Findings, f) {
 			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}
 	}

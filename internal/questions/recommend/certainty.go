@@ -60,11 +60,9 @@ func closedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (fo
 }
 
 // cautions returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is too
-// short. A trace should span 10 minutes, and 20 times the p90 of a call. Overload is left out, because the target
-// allows it and the worst window shows it. So is the common start of a closed loop, since the fleet has passed
-// despite it.
+// short. A trace should span 10 minutes, and 20 times the p90 of a call.
 func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmation) metrics.Findings {
-	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
+	found := best.FindingsUnder(&sp.Scope().Lab.Target)
 	if slices.ContainsFunc(sp.Shapes(), routesByProgram) {
 		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
 	}

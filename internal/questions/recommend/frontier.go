@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -160,15 +161,18 @@ func paretoFront(all []*loadPoint) []*loadPoint {
 	return study.Pareto(steady, func(r *loadPoint) (speed, cost float64) { return r.speed(), r.tokenCost() })
 }
 
-// ofEverySweep lists the warnings that every concurrency sweep raises, such as overload at its highest
-// concurrency. They say nothing about the question.
-var ofEverySweep = []string{"overload", "common_start", "not_steady", "load_not_reached", "no_pauses", "idle_instances", "few_tasks", "short_window"}
+// isOfEverySweep reports whether every concurrency sweep raises a warning, such as overload at its highest
+// concurrency. It then says nothing about the question.
+func isOfEverySweep(f metrics.Finding) bool {
+	return slo.OfStrain(f) || slo.OfFindings(f).Unreached ||
+		slices.Contains([]string{"common_start", "no_pauses", "idle_instances", "few_tasks", "short_window"}, f.Code)
+}
 
 // findingsOf returns what a run on the frontier says about the question.
 func (f *frontier) findingsOf(r *loadPoint) metrics.Findings {
 	ownSplit := r.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed) // its pools override settings that a single pool uses
-	return slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
-		return slices.Contains(ofEverySweep, one.Code) || ownSplit && one.Code == "no_effect"
+	return slices.DeleteFunc(r.FindingsUnder(&f.scope.Lab.Target), func(one metrics.Finding) bool {
+		return isOfEverySweep(one) || ownSplit && one.Code == "no_effect"
 	})
 }
 

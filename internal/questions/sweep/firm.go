@@ -115,11 +115,9 @@ func (l *Lab) PointUnder(o *Opposite, r Repetition, b *config.Base) (*Point, err
 
 // DowngradeTested returns some findings, with a note in place of each caution whose opposite has run. The guess that
 // the prompts of a session extend each other becomes a note without one, since it seldom changes a fleet.
-func (p *Point) DowngradeTested(found metrics.Findings, opposites []*Opposite, ran []study.Dependence) (lighter metrics.Findings) {
-	sessions := &Opposite{Name: tasks.SessionsOnly}
-	ofReader(sessions, p)
+func DowngradeTested(found metrics.Findings, opposites []*Opposite, ran []study.Dependence) (lighter metrics.Findings) {
 	for _, f := range found {
-		if sessions.replaces(f) {
+		if f.Assumption == tasks.SessionsOnly {
 			f = f.AtMost(metrics.Note)
 		}
 		for _, o := range opposites {

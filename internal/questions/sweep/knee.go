@@ -57,16 +57,16 @@ func knees(results *study.Results) (found []study.Knee) {
 // checkRanges marks the rows of a series whose fleet keeps up with passes at the slow end of their range. Passes
 // that take k times as long load a fleet as k times the traffic does, so a row at that load shows it.
 func checkRanges(rows []study.Row) {
-	highest := 0.0 // load without an overload
+	highest := 0.0 // load without a long queue
 	for _, r := range rows {
-		if r.Status == study.OK && !r.Unreached && !r.Findings().Has("overload") {
+		if r.Status == study.OK && !r.Unreached && r.Strain() == metrics.KeptUp {
 			highest = max(highest, r.AtLoad)
 		}
 	}
 	for i := range rows {
 		r := &rows[i]
 		e := r.StoredRanges()
-		isOpen := e != nil && e.Unchecked && e.TPOT != nil && !r.Findings().Has("overload")
+		isOpen := e != nil && e.Unchecked && e.TPOT != nil && r.Strain() == metrics.KeptUp
 		r.KeepsUp = isOpen && r.AtLoad*e.TPOT.High/e.TPOT.Predicted <= highest
 	}
 }
@@ -110,20 +110,12 @@ func isTooHigh(r *study.Row, target *study.Target) bool {
 	return !r.Unreached || r.MissesAnyway(target)
 }
 
-// rowFindings returns the findings of a row. Its run did not know the share that the target asks for,
-// nor that its load is compared with others. A peak that has passed is left out, and so is the growing queue
-// at a load that a search has chosen in order to find the limit.
+// rowFindings returns the findings of a row, whose run did not know that its load is compared with others. The growing
+// queue at a load that a search has chosen in order to find the limit is left out.
 func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
-	isProbe := r.Purpose != study.Given && r.Saturated
-	overloaded := r.Facts(target).Overloaded && !isProbe
-	// A run judges itself without the study's target, so it may explain misses that the target allows.
-	overruled := map[string]bool{"common_start": true, "overload": !overloaded, "long_prompts": r.Meets(target)}
-	found := slices.DeleteFunc(r.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
-	if overloaded && r.Queue != nil && !found.Has("overload") { // a run without an SLO does not judge its own queue
-		found.Add("overload", "%v", r.Queue)
-	}
-	if r.FailsByStart(target) {
-		found.Join(r.Load.Start.Finding())
+	found := r.FindingsUnder(target)
+	if isProbe := r.Purpose != study.Given && r.Saturated; isProbe {
+		found = slices.DeleteFunc(found, slo.OfStrain)
 	}
 	if r.Meets(target) && r.SacrificesLongPrompts(target) {
 		found.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/metrics"
@@ -205,7 +206,7 @@ func gatherAtKnees(s *study.Sweep) metrics.Findings {
 	for _, f := range s.Findings {
 		switch {
 		case slices.Contains(codes, f.Code):
-		case f.Code == "would_not_start":
+		case slo.OfFindings(f).NoStart:
 			found.Join(f)
 		default:
 			found.Join(f.AtMost(metrics.Note))

@@ -37,8 +37,7 @@ type Opposite struct {
 	reread    func() (trace.Trace, error)    // replaces the trace, if set
 	continued bool                           // as in [run.Variation]
 
-	// The opposite replaces the cautions with this code, or of those only the one with this note of the reader.
-	code, note string
+	code string // of the cautions that it replaces, besides the one that states its assumption
 }
 
 // opposites lists the assumptions that are tested. bench/degraded measures how often each speaks.
@@ -81,7 +80,7 @@ func (o *Opposite) Dependence() *study.Dependence {
 }
 
 func (o *Opposite) replaces(f metrics.Finding) bool {
-	return f.Code == o.code && (o.note == "" || f.Text == tasks.CheckReading(o.note))
+	return f.Assumption == o.Name || f.Code == o.code
 }
 
 // add adds a part to the condition, with the assignments that it stands for.
@@ -194,15 +193,10 @@ func burstsOfFewRows(o *Opposite, p *Point) bool {
 // ofReader prepares the opposite of a guess that the reader of a log has listed.
 func ofReader(o *Opposite, p *Point) bool {
 	for _, a := range p.trace.Report().Assumptions {
-		if a.Name != o.Name {
-			continue
+		if a.Name == o.Name {
+			o.reread = a.Opposite
+			return true
 		}
-		o.reread = a.Opposite
-		o.note = a.Note
-		if o.note != "" {
-			o.code = "trace_reading"
-		}
-		return true
 	}
 	return false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -91,12 +92,13 @@ func TestFewRowsMoveTheirLengthsBothWays(t *testing.T) {
 func TestACautionBecomesANoteOnceItsOppositeHasRun(t *testing.T) {
 	p := resolvedBy(t, newLab(), evenLog(t, 2, 1)+oneAtATime)
 	p.trace.Report().Assumptions = []trace.Assumption{{Name: tasks.SessionsOnly, Note: "sessions"}, {Name: tasks.WholeMinutes, Note: "minutes"}}
+	p.trace.Report().Notes = []string{"sessions", "minutes", "other"}
 	var found metrics.Findings
-	for _, note := range []string{"sessions", "minutes", "other"} {
-		found.Add("trace_reading", "%s", tasks.CheckReading(note))
+	for _, f := range rundir.TraceFindings(p.trace, true) {
+		found.Join(f.Reworded("With rate 2: %s", f.Text)) // as a sweep words it
 	}
 	for ran, notes := range map[string]int{"another": 1, tasks.WholeMinutes: 2} {
-		lighter := p.DowngradeTested(found, p.Opposites(), []study.Dependence{{Assumption: ran}})
+		lighter := DowngradeTested(found, p.Opposites(), []study.Dependence{{Assumption: ran}})
 		expect.Same(t, ran, len(lighter.Of(metrics.Note)), notes)
 		expect.Says(t, ran, textOf(lighter.Of(metrics.Caution)), "other")
 	}

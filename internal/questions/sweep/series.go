@@ -222,7 +222,7 @@ func (s *series) tryOpposites(ctx context.Context, p *Point, held float64, longe
 	}
 	for i := range s.rows {
 		if row := &s.rows[i]; row.Status == study.OK {
-			row.Trial = row.WithFindings(p.DowngradeTested(row.Findings(), opposites, s.dependsOn))
+			row.Trial = row.WithFindings(DowngradeTested(row.Findings(), opposites, s.dependsOn))
 		}
 	}
 	return nil

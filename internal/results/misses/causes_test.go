@@ -91,7 +91,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{with(func(_ *Run, c *Call) { c.times[held] = 600 }), load},
 		{with(func(r *Run, c *Call) {
 			c.times[held] = 601
-			r.Summary.Findings.Add("overload", "The queue grows.")
+			r.strain = metrics.Peaked
 		}), load},
 		{func(r *Run) { r.add(0, 0, 2900, 100, 30).delayedMs = 1500 }, load},
 		{with(func(_ *Run, c *Call) { c.interrupted = true }), "[fault] 0 aggregated"},

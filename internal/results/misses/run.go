@@ -83,7 +83,8 @@ type Run struct {
 	unjudged int
 	fleet    fleet
 	faults   []period
-	tasks    *judgedTasks // nil unless tasks have bounds
+	tasks    *judgedTasks   // nil unless tasks have bounds
+	strain   metrics.Strain // under Target, also if that is assumed
 }
 
 // Read loads a run. target may be nil.
@@ -111,8 +112,13 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	if err := r.readCalls(&queues); err != nil {
 		return nil, err
 	}
+	underTarget := r.Summary
+	if target != nil || r.assumed {
+		queues.Restate(&underTarget)
+	}
+	r.strain = underTarget.Strain()
 	if target != nil {
-		queues.Restate(&r.Summary)
+		r.Summary = underTarget
 	}
 	r.faults, err = readFaults(dir)
 	return r, err

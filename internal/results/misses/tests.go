@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Cause is the code of a cause, as in docs/results.md.
@@ -203,8 +204,8 @@ func (e *examiner) locate(m *Miss, b bound) []*delay {
 // examine applies the tests to a delay.
 func (e *examiner) examine(d *delay) {
 	const tokenizingMs = 1000 // at most
-	// In front of a fleet that cannot keep up, a holding policy has only moved the queue.
-	heldByChoice := d.times[held] > d.ttftMs()/2 && !e.Summary.Findings.Has("overload")
+	// In front of a fleet that cannot keep up, if only during a peak, a holding policy has only moved the queue.
+	heldByChoice := d.times[held] > d.ttftMs()/2 && e.strain == metrics.KeptUp
 	if d.early && (heldByChoice || d.delayedMs > max(tokenizingMs, d.ttftMs()/2)) {
 		d.limit = policyDelay
 		d.holds = []Cause{HeldBack}

@@ -61,7 +61,7 @@ func RangeOf(e *metrics.Expected) string {
 		return ""
 	}
 	if e.NearCapacity {
-		return "This load is near capacity, so the error of the latency model may decide whether real servers keep up."
+		return "This load is near capacity, so the error of the latency model may decide whether requests queue on real servers."
 	}
 	if e.Unchecked {
 		return "This load may be near capacity, where no error range is known."

@@ -14,6 +14,16 @@ func (r *Run) section(key string, into any) bool {
 	return json.Unmarshal([]byte(r.Summary.Get(key).Raw), into) == nil
 }
 
+// Decode returns summary.json as [metrics.Summary] reads it, which completes that of an older version. It returns nil if
+// the file lacks a required key.
+func (r *Run) Decode() *metrics.Summary {
+	s := new(metrics.Summary)
+	if json.Unmarshal([]byte(r.Summary.Raw), s) != nil {
+		return nil
+	}
+	return s
+}
+
 // Timed reports whether the run repeated its trace for a fixed time.
 func (r *Run) Timed() bool { return r.Summary.Get(summarykey.TasksProfile).IsObject() }
 
@@ -72,6 +82,8 @@ func (r *Run) OfMeasured(column string) []float64 {
 func (r *Run) Findings() (f metrics.Findings) {
 	if !r.section("findings", &f) {
 		f = r.olderFindings()
+	} else if s := r.Decode(); s != nil {
+		f = s.Findings
 	}
 	if r.Info.Interrupted && !f.Has(metrics.InterruptedRun.Code) {
 		f.Join(metrics.InterruptedRun)

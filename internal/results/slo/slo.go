@@ -42,6 +42,10 @@ func OfFindings(list ...metrics.Finding) Facts {
 	return Facts{NoStart: found.Has("would_not_start"), Unreached: found.Has("load_not_reached") || found.Has("not_steady")}
 }
 
+// OfStrain reports whether a finding puts a [metrics.Strain] into words. It is for choosing what to show: a decision asks
+// the strain itself.
+func OfStrain(f metrics.Finding) bool { return f.Code == "overload" }
+
 // Record gives the summary of a whole run the verdict on its own SLO, if it has one.
 func Record(s *metrics.Summary) {
 	if s.Goodput != nil {

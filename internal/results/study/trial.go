@@ -127,7 +127,7 @@ type Misses struct {
 // Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
 func (t *Trial) Facts(target *Target) slo.Facts {
 	f := slo.OfFindings(t.Findings()...)
-	f.Overloaded = t.Saturated || t.Queue != nil
+	f.Overloaded = t.overloaded()
 	f.Lowest = math.NaN()
 	switch lowest := cmp.Or(t.Lowest, t.Attainment); {
 	case t.Status == OK && lowest != nil:
@@ -138,6 +138,21 @@ func (t *Trial) Facts(target *Target) slo.Facts {
 		f.Lowest = 1
 	}
 	return f
+}
+
+func (t *Trial) overloaded() bool { return t.Saturated || t.Queue != nil }
+
+// Strain is [metrics.Summary.Strain] for a trial. A [Trial.Brief] has no buckets, so its finding stands for their periods.
+func (t *Trial) Strain() metrics.Strain {
+	switch {
+	case t.overloaded():
+		return metrics.FellBehind
+	case !slices.ContainsFunc(t.Findings(), slo.OfStrain):
+		return metrics.KeptUp
+	case t.Load.IsJob():
+		return metrics.Batched
+	}
+	return metrics.Peaked
 }
 
 // Verdict judges a trial.
@@ -250,6 +265,20 @@ func (t *Trial) Deployments() (list []metrics.Deployment) {
 // Findings returns the findings of the run.
 func (t *Trial) Findings() (found metrics.Findings) {
 	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Findings).Raw), &found) // without a summary there are none
+	return found
+}
+
+// FindingsUnder returns the findings that hold under the target of a study, which the run did not know. A peak that has
+// passed is left out, because the attainment shows it, and so are the explanations of misses that the target allows.
+func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
+	overruled := map[string]bool{"overload": !t.overloaded(), "common_start": true, "long_prompts": t.Meets(target)}
+	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
+	if t.Queue != nil && !found.Has("overload") { // the run took itself for a job, but the study tests its load
+		found.Add("overload", "%v", t.Queue)
+	}
+	if t.FailsByStart(target) {
+		found.Join(t.Load.Start.Finding())
+	}
 	return found
 }
 

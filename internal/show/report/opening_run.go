@@ -23,7 +23,7 @@ func (rep *Report) opening() *page.Opening {
 	}
 	r := rep.runs[0]
 	o := &page.Opening{
-		Origin: r.origin(), Lead: r.lead(), Answer: r.answer(rep.why != nil), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
+		Origin: r.origin(), Lead: r.lead(), Answer: r.answer(), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
 	}
 	o.Title = r.hardware().Title(rep.namedGPUs(r))
 	switch {
@@ -180,24 +180,16 @@ func (r *run) weakestClass() (name string, share float64) {
 
 func (r *run) saturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
 
-// judged names those whose share is the run's attainment: the requests, or the tasks if theirs is lower.
-func (r *run) judged() string {
-	if r.Figure(summarykey.TasksTargetsAttainment) <= r.attainment() {
-		return "tasks"
-	}
-	return "requests"
-}
-
 // required words the share of the requests that must meet the bounds.
 func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
 // verdict judges the stored summary. One that cannot be read has measured nothing.
 func (r *run) verdict() slo.Verdict {
-	var s metrics.Summary
-	if json.Unmarshal([]byte(r.Summary.Raw), &s) != nil {
+	s := r.Decode()
+	if s == nil {
 		return slo.Unmeasured
 	}
-	return slo.Of(&s).Judge(r.target.Attain)
+	return slo.Of(s).Judge(r.target.Attain)
 }
 
 func (r *run) meets() bool { return r.verdict() == slo.Met }
@@ -205,54 +197,46 @@ func (r *run) meets() bool { return r.verdict() == slo.Met }
 // missed reports whether the run has an attainment, and misses its SLO.
 func (r *run) missed() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
 
-// answer judges the run. diagnosed reports that a [Why] follows, which opens with the reason.
-func (r *run) answer(diagnosed bool) (a page.Answer) {
-	share := r.attainment()
+// headline returns the first line that the run would have printed, had it known the share that the report asks for.
+func (r *run) headline() string {
+	s := r.Decode()
+	if s == nil {
+		return ""
+	}
+	if s.Goodput != nil {
+		s.Goodput.SLA.Attain = &r.target.Attain
+	}
+	slo.Record(s)
+	return s.Headline()
+}
+
+// answer opens with the run's first line, and adds what that leaves out.
+func (r *run) answer() page.Answer {
+	a := page.Answer{Headline: cmp.Or(r.headline(), "No request was measured.")}
+	verdict, hasSLO := r.verdict(), r.Targets().String() != ""
 	lost := float64(r.Measured().Lost)
-	targets := r.Targets().String()
-	logMisses := r.Figure(summarykey.LoggedAttainmentMeasured) < r.target.Attain
+	logged := r.Figure(summarykey.LoggedAttainmentMeasured)
+	logMisses := slo.Facts{Lowest: logged}.Judge(r.target.Attain).Misses()
 	switch {
-	case r.meets() && logMisses:
-		a = page.Answer{Headline: "SLO met in the simulation, but missed in your log"}
-	case r.meets():
-		a = page.Answer{Headline: "SLO met", Style: page.Good}
-	case r.verdict() == slo.Unreached:
-		a = page.Answer{Headline: "SLO met, but the load was not reached", Style: page.Bad}
-	case !math.IsNaN(share):
-		a = page.Answer{Headline: "SLO missed", Style: page.Bad}
-	case targets != "":
-		a = page.Answer{Headline: "No request was measured against the SLO"}
-	case r.saturated():
-		a = page.Answer{Headline: "Overloaded", Style: page.Bad}
-	case lost > 0:
-		a = page.Answer{Headline: "Requests were lost", Style: page.Bad}
-	default:
-		a = page.Answer{Headline: "No SLO was set"}
+	case verdict == slo.Met && !logMisses:
+		a.Style = page.Good
+	case verdict.Misses(), verdict == slo.Unreached, lost > 0 && !hasSLO:
+		a.Style = page.Bad
 	}
 	var text []string
-	if r.missed() && r.verdict() != slo.TooSlow && !diagnosed {
-		text = append(text, human.Sentence(r.verdict().Reason()))
+	if verdict == slo.Unreached {
+		text = append(text, human.Sentence(verdict.Reason()))
 	}
-	if !math.IsNaN(share) {
-		text = append(text, fmt.Sprintf("%s of the %s stayed within %s.", page.Attained(&share), r.judged(), targets))
-		if class, lowest := r.weakestClass(); class != "" {
-			text = append(text, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
-		}
-		text = append(text, fmt.Sprintf("The SLO requires %s.", r.required()))
-		if logged := r.Figure(summarykey.LoggedAttainmentMeasured); !math.IsNaN(logged) {
-			text = append(text, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
-		}
+	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
+		text = append(text, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
 	}
-	if r.saturated() && !r.missed() && !r.Findings().Has("saturated") {
-		text = append(text, "The queue keeps growing.")
+	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
+		text = append(text, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
-	if lost > 0 {
-		text = append(text, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
-	} else if targets == "" {
-		text = append(text, page.Requests(r.Figure(summarykey.AccountingCompleted))+" completed.")
-	}
-	if targets == "" {
+	if !hasSLO {
 		text = append(text, "To judge the latencies, run it with an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
+	} else if lost > 0 {
+		text = append(text, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
 	}
 	a.Reasons = []string{strings.Join(text, " ")}
 	return a

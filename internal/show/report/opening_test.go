@@ -37,9 +37,9 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 	large := onH100(t, "large", loose, "cluster.num_instances=4")
 	chosen := onH100(t, "chosen", loose, "sla.attain=0.99")
 	for _, c := range []struct{ dirs, want []string }{
-		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "SLO met good", "$8.00 an hour", "SLO 100 s"}},
-		{[]string{missed}, []string{"SLO missed bad", "0.0 % of the requests"}},
-		{[]string{simulate(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "No SLO", "mean task time"}},
+		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met: 100.0 % of 40 requests are within TTFT ≤ 100 s. It requires 99 %. good", "$8.00 an hour", "SLO 100 s"}},
+		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
+		{[]string{simulate(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
 		{[]string{large, met}, []string{"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %", "$16.00 → $8.00 an hour", "differ in instances", "$16.00"}},
 		{[]string{met, onH100(t, "host", loose, "cluster.cache.l1_ratio=2")}, []string{"They differ in CPU offload.", "CPU offload of 2 × the KV cache"}},
 		{[]string{large, chosen}, []string{"large and chosen meet the SLO; chosen costs least"}},

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 
@@ -114,9 +113,8 @@ func (rep *Report) Tables() []page.Table {
 		return rep.overviewTables()
 	}
 	first := page.Table{Findings: rep.findings()}
-	isJudged := len(rep.runs) == 1 && !math.IsNaN(rep.runs[0].attainment())
-	if isJudged && first.Findings.Of(metrics.Void) == nil {
-		a := rep.runs[0].answer(false)
+	if len(rep.runs) == 1 && first.Findings.Of(metrics.Void) == nil {
+		a := rep.runs[0].answer()
 		first.Title = a.Headline
 		first.Note = strings.Join(a.Reasons, " ")
 	}

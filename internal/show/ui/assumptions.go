@@ -12,14 +12,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// aboutLoad are the findings on how servers bore their load, which say nothing of a setup that would not start.
-var aboutLoad = []string{
-	"long_prompts", "overload", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
+// isAboutLoad reports whether a finding tells how servers bore their load, which says nothing of a setup that would not start.
+func isAboutLoad(f metrics.Finding) bool {
+	return slo.OfStrain(f) || slices.Contains([]string{
+		"long_prompts", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
+	}, f.Code)
 }
 
 // otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
@@ -104,12 +107,11 @@ func (u *setup) cautions(q *question) g.Node {
 	if u.sweep != nil && u.sweep.NotRead != nil {
 		list = append(list, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
 	}
-	return g.Group{list, q.weighty(u.letter, lists.Where(u.findings, func(f metrics.Finding) bool {
-		if u.failsToStart() { // its verdict has the voids
-			return !slices.Contains(aboutLoad, f.Code) && !slices.Contains(u.voids, f)
-		}
-		return !q.isBatch() || f.Code != "overload" // a batch waits by design
-	}))}
+	shown := u.findings
+	if u.failsToStart() { // its verdict has the voids
+		shown = lists.Where(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voids, f) })
+	}
+	return g.Group{list, q.weighty(u.letter, shown)}
 }
 
 // assumptions is the control behind which a card has its scenarios and its notes.

@@ -253,7 +253,9 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 		l.Assumed.InputRange = t.prompts
 		l.Assumed.OutputRange = t.answers
 	}
-	l.Repeats = nil
+	if l.WindowS != nil { // else only the repeats tell a run of fixed duration from a job
+		l.Repeats = nil
+	}
 	if asked.Users != nil {
 		l.Assumed.PauseS = t.PauseS
 	}
@@ -278,16 +280,18 @@ func ExplainShortfall(s *metrics.Summary) {
 	if l.Reached || l.Level == 0 || l.Rate == nil {
 		return
 	}
-	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == "load_not_reached" })
+	var slow metrics.Findings
+	slow.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*l.Level,
+		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
+	// Either cause replaces the driver's, which blames the trace.
+	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == slow[0].Code })
 	mostlyWaits := 2*s.Latencies.TTFT.Mean > s.Latencies.E2E.Mean
-	if mostlyWaits && s.Findings.Has("overload") {
+	if mostlyWaits && s.Strain() != metrics.KeptUp {
 		l.Reached = true
-		s.Saturation.State = new(true)
-		s.Saturation.Reason = "queueing delayed the later turns of the conversations, so requests arrived far below the requested rate"
+		s.SetSaturated("queueing delayed the later turns of the conversations, so requests arrived far below the requested rate", s.Saturation.Growth)
 		return
 	}
-	s.Findings.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*l.Level,
-		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
+	s.Findings.Join(slow...)
 }
 
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.

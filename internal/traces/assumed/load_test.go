@@ -142,10 +142,10 @@ func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
 		ExplainShortfall(s)
 		expect.Same(t, l, len(s.Findings), 0)
 	}
-	s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Findings: metrics.Findings{{Code: "overload"}}}
+	s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Queue: &metrics.Queue{}, Findings: metrics.Findings{{Code: "rejected"}}}
 	s.Latencies.TTFT.Mean = math.MaxFloat32
 	ExplainShortfall(s)
-	expect.Same(t, "other findings stay", s.Findings.Has("overload"), true)
+	expect.Same(t, "other findings stay", s.Findings.Codes(), []string{"rejected", "overload"})
 }
 
 func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {

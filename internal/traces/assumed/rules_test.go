@@ -108,7 +108,8 @@ func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
 		expect.Same(t, ttft, fmt.Sprint(s.Findings.Has("long_prompts"), *s.Load.Rate, s.Load.Assumed.Bursts, s.Load.Assumed.FromTurns), fmt.Sprint(want, 6, true, true))
 	}
 	for ttftMs, overloaded := range map[float64]bool{50: false, 51: true} {
-		s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Findings: metrics.Findings{{Code: "overload"}, {Code: "load_not_reached"}}}
+		s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Findings: metrics.Findings{{Code: "load_not_reached"}}}
+		s.PerBucket = []metrics.BucketSummary{{WorstPeriod: &metrics.Period{ToMs: 1}}}
 		s.Latencies.TTFT.Mean, s.Latencies.E2E.Mean = ttftMs, 100
 		ExplainShortfall(s)
 		expect.Same(t, ttftMs, []bool{s.Load.Reached, strings.Contains(fmt.Sprint(s.Findings), "only 50 %"), s.Findings.Has("load_not_reached")}, []bool{overloaded, !overloaded, !overloaded})

@@ -53,6 +53,3 @@ const StampedAtEnd = "stamped_at_end"
 func HasNote(t trace.Trace, code string) bool {
 	return slices.ContainsFunc(t.Report().AllNotes(), func(n trace.Note) bool { return n.Code == code })
 }
-
-// CheckReading returns the text of the finding that a reader's note becomes.
-func CheckReading(note string) string { return "Check how the trace was read: " + note + "." }

@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 // finisher runs the steps that follow the first confirmation, and that may still change the fleet.
@@ -89,8 +88,7 @@ func (f *finisher) findClosest(ctx context.Context) error {
 	f.closest = o
 	f.answer.Closest = FleetOf(f.scope, o)
 	f.answer.Trace = o.Trace()
-	overloaded := o.Facts(&f.scope.Lab.Target).Overloaded // else its attainment shows the peak
-	f.answer.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" && !overloaded })
+	f.answer.Findings = o.FindingsUnder(&f.scope.Lab.Target)
 	return nil
 }
 

@@ -1,0 +1,124 @@
+package metrics
+
+import (
+	"encoding/json"
+	"regexp"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// strained has a summary of each kind, by the sentence of its finding.
+func strained() map[string]struct {
+	change func(*Summary)
+	want   Strain
+} {
+	period := func(toMs float64) func(*Summary) {
+		return func(s *Summary) {
+			s.PerBucket[0].WorstPeriod = &Period{ToMs: toMs, Requests: 100, LongestWaitMs: 3000, Periods: 1}
+			s.SetLoad(&Load{Tasks: 100, SpanS: toMs / 1000})
+		}
+	}
+	return map[string]struct {
+		change func(*Summary)
+		want   Strain
+	}{
+		"":                             {func(s *Summary) { s.SetLoad(&Load{SpanS: 9}) }, KeptUp},
+		"100 requests arrived at once": {period(0), Batched},
+		"from 0 to 9 s":                {period(9000), Peaked},
+		"because it is full: add": {func(s *Summary) {
+			period(9000)(s)
+			s.SetSaturated("it is full", 0.1)
+		}, FellBehind},
+		"requests wait 3.00 s": {func(s *Summary) {
+			s.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
+			s.SetLoad(&Load{SpanS: 9})
+		}, FellBehind},
+		"at the concurrency limit of 2": {func(s *Summary) {
+			s.SetLoad(&Load{SpanS: 9, Rate: new(1.0), Concurrency: new(2), SlotWaitMs: 3000})
+		}, FellBehind},
+	}
+}
+
+func calmSummary() *Summary {
+	return &Summary{PerBucket: []BucketSummary{{Requests: 100}}}
+}
+
+// stored writes a summary and reads it again. An older version did not write the worst periods.
+func stored(t *testing.T, s *Summary, older bool) *Summary {
+	t.Helper()
+	text, err := json.Marshal(s)
+	expect.NoError(t, err)
+	if older {
+		text = regexp.MustCompile(`,"worst_period":(null|\{[^}]*\})`).ReplaceAll(text, nil)
+	}
+	read := new(Summary)
+	expect.NoError(t, json.Unmarshal(text, read))
+	return read
+}
+
+func TestEachStrainHasOneFindingAndSurvivesStorage(t *testing.T) {
+	for sentence, c := range strained() {
+		s := calmSummary()
+		s.Findings.Add("rejected", "Before.")
+		c.change(s)
+		s.Findings.Add("clipped", "After.")
+		written := told(s.Findings)
+		s.SetLoad(s.Load)
+		expect.Equal(t, "written again", told(s.Findings), written)
+		found := lists.Where(s.Findings, isOverload)
+		expect.Says(t, "finding", told(found), sentence)
+		expect.Equal(t, sentence, len(found), min(1, int(c.want)))
+		expect.Equal(t, sentence, s.Overloaded(), c.want == FellBehind)
+
+		read := stored(t, s, false)
+		expect.Equal(t, sentence, []Strain{s.Strain(), read.Strain()}, []Strain{c.want, c.want})
+		expect.Equal(t, sentence, read.Findings, s.Findings)
+	}
+}
+
+func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
+	for sentence, c := range strained() {
+		for _, goodput := range []*Goodput{nil, {}} {
+			s := calmSummary()
+			s.Goodput = goodput
+			c.change(s)
+			want := s.Findings
+			if goodput == nil && s.Queue != nil && !s.queuesForSlots { // such a run had no finding
+				s.Findings = nil
+			}
+			read := stored(t, s, true)
+			expect.Equal(t, sentence, read.Strain(), c.want)
+			expect.Equal(t, sentence, read.Findings, want)
+		}
+	}
+}
+
+func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
+	under := func(sla *SLA, s *Summary) {
+		var q Queues
+		q.Add(0, &Row{Status: Completed, AdmitMs: 3000, FirstMs: 3500, EndMs: 4000}, sla)
+		q.Restate(s)
+	}
+	for _, older := range []bool{false, true} {
+		s := calmSummary()
+		s.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
+		s.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
+		s.PerBucket[0].lopsided = true
+		strained()["from 0 to 9 s"].change(s)
+		s = stored(t, s, older)
+		expect.Says(t, older, told(s.Findings), "from 0 to 9 s*another router*requests wait")
+		under(&SLA{TTFTMs: new(9000.0)}, s)
+		expect.Equal(t, older, s.Strain(), Peaked)
+		expect.Equal(t, older, len(s.Findings), 1)
+		expect.Says(t, older, told(s.Findings), "from 0 to 9 s*another router")
+	}
+
+	job := calmSummary()
+	job.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
+	job.SetLoad(&Load{Concurrency: new(2), SpanS: 9})
+	expect.Equal(t, "a job without an SLO", job.Strain(), Batched)
+	under(&SLA{ITLMs: new(50.0)}, job)
+	expect.Equal(t, "the job under an SLO on TPOT", job.Strain(), FellBehind)
+}
