@@ -18,7 +18,7 @@ import (
 
 // A second simulation decides it. The signs in [pressure] spare most runs that, and so does their size.
 const (
-	fewestCallsToFlip = 20 // fewer are never overloaded
+	fewestCallsToFlip = metrics.LeastDelayed // fewer make no period of overload
 	mostCallsToRepeat = 250_000
 )
 

@@ -118,7 +118,6 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		{200, 20_000, ""},
 		{1000, 1100, "would be overloaded"},
 		{1000, 1600, ""},
-		{19, 1100, ""},
 	} {
 		pool := plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
 		s, err := New(Of(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})

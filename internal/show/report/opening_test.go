@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // onH100 simulates 40 requests on two instances of two GPUs, at $2 a GPU-hour.
@@ -37,7 +38,7 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 	large := onH100(t, "large", loose, "cluster.num_instances=4")
 	chosen := onH100(t, "chosen", loose, "sla.attain=0.99")
 	for _, c := range []struct{ dirs, want []string }{
-		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met: 100.0 % of 40 requests are within TTFT ≤ 100 s. It requires 99 %. good", "$8.00 an hour", "SLO 100 s"}},
+		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. It requires 99 %. good", "$8.00 an hour", "SLO 100 s"}},
 		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
 		{[]string{simulate(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
 		{[]string{large, met}, []string{"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %", "$16.00 → $8.00 an hour", "differ in instances", "$16.00"}},
@@ -197,10 +198,10 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 
 func TestAGrowingQueueIsNamedOnce(t *testing.T) {
 	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
-	const growing = "The fleet cannot keep up"
-	wantAll(t, fmt.Sprint(rep.opening().Answer), growing)
-	rep.Explain(&Why{Notes: []string{growing + "."}})
-	wantNone(t, fmt.Sprint(rep.opening().Answer), growing)
+	o := rep.opening()
+	wantAll(t, fmt.Sprint(o.Findings.Of(metrics.Caution)), "exceeded the capacity")
+	wantAll(t, o.Answer.Headline, "The SLO is missed")
+	wantNone(t, fmt.Sprint(o.Answer), "keep up", "capacity")
 }
 
 func wantNone(t *testing.T, text string, parts ...string) {
@@ -250,7 +251,7 @@ func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
 	wantAll(t, folded, "90th percentile of the time to first token")
 
 	before, _, _ := strings.Cut(htmlOf(t, two), `<section id="time">`)
-	wantAll(t, before, "Where the time goes", "SLO requires 99\u00a0%")
+	wantAll(t, before, "Where the time goes", "It requires 99\u00a0%")
 	wantNone(t, before, `class="folded"`)
 }
 

@@ -134,7 +134,7 @@ func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 	dir := simulate(t, "run", "mooncake.yaml", "limits.requests=5")
 	rep := reportOf(t, dir, simulate(t, "other", "mooncake.yaml", "limits.requests=5"))
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
-		rep.runs[i].Summary = gjson.Parse(`{"findings":[` + list + `],` + rep.runs[i].Summary.Raw[1:])
+		rep.runs[i].Summary = gjson.Parse(strings.Replace(rep.runs[i].Summary.Raw, `"findings"`, `"findings":[`+list+`],"replaced"`, 1))
 	}
 	var text, md, html bytes.Buffer
 	check(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
