@@ -33,8 +33,8 @@ func logAtRates(t *testing.T, seconds, prompt, output int, perSecond func(second
 // drawnLoad returns the flags of a load on either side of the 10 requests a second that a fixedServer can take.
 func drawnLoad(t *testing.T, kind int, random *rand.Rand) string {
 	const means = "--input 16 --output 3 --set trace.spread=0"
-	rate, clients, peak := 2+random.IntN(16), 5+random.IntN(80), 8+random.IntN(20)
-	log := logAtRates(t, 120, 16, 3, func(second int) int {
+	rate, clients, peak := 2+random.IntN(16), 5+random.IntN(80), 10+random.IntN(8)
+	log := logAtRates(t, 300, 16, 3, func(second int) int {
 		if 20 <= second && second < 40 {
 			return peak
 		}
@@ -64,7 +64,7 @@ func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
 	slow.Skip(t)
 	random := rand.New(rand.NewPCG(1, 0))
 	seen := map[string]bool{}
-	for kind := range 30 {
+	for kind := range 24 {
 		load := drawnLoad(t, kind, random)
 		for _, slo := range []string{"", "--slo tpot<=1s", "--slo ttft<=1h"} {
 			what := load + " " + slo

@@ -212,7 +212,7 @@ func (r *run) headline() string {
 
 // answer opens with the run's first line, and adds what that leaves out.
 func (r *run) answer() page.Answer {
-	a := page.Answer{Headline: cmp.Or(r.headline(), "No request was measured.")}
+	a := page.Answer{Headline: cmp.Or(r.headline(), page.Requests(r.Figure(summarykey.AccountingCompleted))+" completed.")}
 	verdict, hasSLO := r.verdict(), r.Targets().String() != ""
 	lost := float64(r.Measured().Lost)
 	logged := r.Figure(summarykey.LoggedAttainmentMeasured)
@@ -226,6 +226,8 @@ func (r *run) answer() page.Answer {
 	var text []string
 	if verdict == slo.Unreached {
 		text = append(text, human.Sentence(verdict.Reason()))
+	} else if hasSLO && math.IsNaN(r.attainment()) {
+		text = append(text, "No request was measured against the SLO.")
 	}
 	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
 		text = append(text, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
