@@ -16,7 +16,7 @@ type Strain uint8
 const (
 	KeptUp     Strain = iota
 	Batched           // the work was there from the start, and waited by design
-	Peaked            // a queue built up and drained
+	Peaked            // a long queue built up in some period, but is not shown to keep growing
 	FellBehind        // the queue grows or stands; the same as [Summary.Overloaded]
 )
 
