@@ -44,8 +44,8 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 		version = fleet.Pools[0].Command().Version
 	}
 	log, err = enginelog.OpenAs(args[0], version)
-	if err == nil && log.Mixed != nil {
-		err = fmt.Errorf("%s: %w", log.Name, log.Mixed)
+	if err == nil && log.Refusal != nil {
+		err = fmt.Errorf("%s: %w", log.Name, log.Refusal)
 	}
 	return log, base.Without("trace", "arrival"), unused, err
 }

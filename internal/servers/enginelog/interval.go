@@ -11,12 +11,14 @@ func (server *Server) countRequests(s *Sample) (admitted float64) {
 	from := s.Source
 	if !s.Finished {
 		s.Requests = float64(server.posts)
-		if server.posts > 0 || s.At != server.lastAt {
-			server.postsOfRound = s.Requests
-		}
 		server.posts = 0
-		server.lastAt = s.At
-		s.served = server.postsOfRound / float64(len(server.sources))
+		round := s.Requests // the access lines of the last interval, whichever engine's line has taken them
+		for _, other := range server.sources {
+			if other != from && s.At-other.last.At < s.Seconds {
+				round += other.last.Requests
+			}
+		}
+		s.served = round / float64(len(server.sources))
 		return s.served
 	}
 	s.served = s.Requests
@@ -32,22 +34,28 @@ func (server *Server) countRequests(s *Sample) (admitted float64) {
 }
 
 // cancelled returns the requests whose clients have left. Access lines name no engine, so the balance is drawn once
-// all busy engines have logged.
+// all busy engines have logged. Those of a mixed server never log together.
 func (server *Server) cancelled(s *Sample) (n float64) {
 	server.finished += int(s.Requests)
 	open := s.Running + s.Waiting
+	s.Source.postsThen = server.Posts
+	late := 0 // the requests that began after a busy engine's line, and may be open there
 	for _, other := range server.sources {
 		if other == s.Source {
 			continue
 		}
-		if other.last.Output > 0 && s.At-other.last.At > s.Seconds/2 {
+		if other.last.Output > 0 && s.At-other.last.At > s.Seconds/2 && !server.Mixed {
 			return 0
+		}
+		if other.last.Output > 0 && s.At-other.last.At < s.Seconds {
+			late = max(late, server.Posts-other.postsThen)
 		}
 		open += other.last.Running + other.last.Waiting
 	}
-	coversPosts := s.Source.last.Server != nil || server.FromStart && server.Argument("data_parallel_size").Num <= 1
+	isAlone := !server.Mixed && server.Argument("data_parallel_size").Num <= 1
+	coversPosts := s.Source.last.Server != nil || server.FromStart && isAlone
 	if coversPosts && !s.Source.disturbed {
-		n = float64(server.ends.Add(server.posts, server.finished, int(open)))
+		n = float64(server.ends.Add(server.posts, server.finished, int(open)+late))
 	}
 	server.posts = 0
 	server.finished = 0

@@ -3,13 +3,14 @@ package enginelog
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"io"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
 const (
@@ -17,9 +18,16 @@ const (
 	dockerPart  = 16 << 10 // Docker splits longer lines (daemon/logger/copier.go)
 )
 
-// eachLine passes on the lines of a text as the engine wrote them: without colours, and out of their JSON records.
+// eachLine passes on the lines of a text as the engine wrote them: without colours, and out of their records.
 func eachLine(text io.Reader, read func(string) error) error {
 	buffered := bufio.NewReaderSize(text, longestLine)
+	head, err := buffered.Peek(longestLine)
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if isDownload(head) {
+		return eachDownloadedLine(buffered, read)
+	}
 	var begun string
 	for {
 		stored, err := buffered.ReadSlice('\n')
@@ -32,21 +40,37 @@ func eachLine(text io.Reader, read func(string) error) error {
 		if continues && err == nil && len(begun) < longestLine {
 			continue
 		}
-		inner, message := unwrap(begun) // a collector's record may hold one of the engine
-		for part := range strings.Lines(message) {
-			plain := strings.ReplaceAll(withoutColours(prefix+inner+part), "\u00a0", " ") // as pasted from a web page
-			if refusal := read(strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")); refusal != nil {
-				return refusal
-			}
-		}
-		if err == io.EOF {
-			return nil
+		if refusal := passOn(prefix, begun, read); refusal != nil || err == io.EOF {
+			return refusal
 		}
 		if err != nil {
 			return err
 		}
 		begun = ""
 	}
+}
+
+func eachDownloadedLine(text io.Reader, read func(string) error) error {
+	whole, err := textfile.ReadAll(text)
+	for r := range recordsOf(whole) {
+		prefix, lines := r.downloadedText()
+		if refusal := passOn(prefix, lines, read); refusal != nil {
+			return refusal
+		}
+	}
+	return err
+}
+
+// passOn gives each line of a text its prefix.
+func passOn(prefix, text string, read func(string) error) error {
+	inner, message := unwrap(text) // a collector's record may hold one of the engine
+	for part := range strings.Lines(message) {
+		plain := strings.ReplaceAll(withoutColours(prefix+inner+part), "\u00a0", " ") // as pasted from a web page
+		if err := read(strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // unwrap returns the text in a JSON record, and what a plain log would have before each of its lines. It returns any
@@ -56,26 +80,11 @@ func unwrap(stored string) (prefix, text string) {
 	if at < 0 || !strings.HasPrefix(strings.TrimLeft(stored[at+1:], " "), `"`) {
 		return "", stored
 	}
-	record := gjson.Parse(stored[at:]).Map()
-	first := func(names ...string) (value string) {
-		for _, name := range names {
-			value = cmp.Or(value, record[name].Str)
-		}
-		return value
+	prefix, text = record{}.add("", gjson.Parse(stored[at:])).text()
+	if text == "" {
+		return "", stored
 	}
-	server := cmp.Or(record["kubernetes"].Get("pod_name").Str, first("pod", "podName", "pod_name", "container_name", "CONTAINER_NAME", "_HOSTNAME", "host"))
-	prefix = stored[:at] + " " + server + " "
-	if text := first("log", "MESSAGE"); text != "" { // of Docker or journald
-		return prefix, text
-	}
-	switch text := first("message"); {
-	case text == "":
-	case first("levelname", "level", "severity") != "":
-		return prefix + "INFO " + first("asctime", "time", "timestamp") + " [] ", text + "\n" + first("exc_info")
-	case !strings.Contains(strings.TrimSpace(text), "\n"): // several lines are rather a prompt with a pasted log
-		return prefix, text
-	}
-	return "", stored
+	return stored[:at] + prefix, text
 }
 
 // withoutColours is many times as fast as a regular expression, which would take most of the time of reading.
@@ -91,6 +100,25 @@ func withoutColours(text string) string {
 		text = code[min(1, len(code)):]
 	}
 }
+
+// entry is a line, and the first message in it, if any.
+type entry struct {
+	text    string
+	message *message
+	at      int
+}
+
+// entryOf finds a line's message. One that is quoted belongs to a prompt or a traceback.
+func entryOf(text string) entry {
+	for i := range messages {
+		if at := strings.Index(text, messages[i].mark); at >= 0 && !isQuoting(text[:at]) {
+			return entry{text: text, message: &messages[i], at: at}
+		}
+	}
+	return entry{text: text}
+}
+
+func (e entry) before() string { return e.text[:e.at] }
 
 // line is a line with a message. text begins with the message's mark, and rest follows that.
 type line struct {

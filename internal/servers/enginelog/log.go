@@ -2,8 +2,9 @@
 //
 // [Is] recognizes such a log, and [Read] turns it into a [Log]: the last start of each [Server], and the [Sample] of
 // each periodic line. Logs hold prompts and keys, so only numbers and arguments are kept, and no error quotes a line.
-// A line is first assigned to its server (prefix.go) and to a start (start.go), and then becomes the counts of its
-// interval (interval.go), which traffic, speed and queues (queue.go) all read.
+// A line is taken out of its record (record.go), put in order (export.go), and assigned to its server (prefix.go,
+// cadence.go) and to a start (start.go). It then becomes the counts of its interval (interval.go), which traffic,
+// speed and queues (queue.go) all read.
 // The package knows no configuration key and no latency model.
 package enginelog
 
@@ -39,8 +40,9 @@ type Log struct {
 
 	Engines []*Source // of the servers that it stands for, by name and rank
 	Deaths  []Death   // of any server and start, by name
-	// Mixed is an error if the samples cannot be assigned to servers, or are in reverse order. The settings hold even then.
-	Mixed error
+	Mixed   bool      // one of the servers that it stands for is [Server.Mixed]
+	// Refusal says why the samples do not add up, if so. The settings hold even then.
+	Refusal error
 }
 
 // Of returns the part of the log that one engine has written.
@@ -53,6 +55,9 @@ func (l *Log) Of(engine *Source) *Log {
 
 // NameOf returns what tells an engine from the others of the log, or "" if there are none.
 func (l *Log) NameOf(engine *Source) (name string) {
+	if engine.Server.Mixed {
+		return cmp.Or(engine.Server.Name, "an unnamed server")
+	}
 	if l.Servers+l.Others > 1 {
 		name = engine.Server.Name
 	}
@@ -95,6 +100,7 @@ type Start struct {
 	Drafts          bool    // it uses speculative decoding
 	Aggregated      bool    // a sample is the sum of several engines
 	Silent          bool    // it has several API servers, and so logs no periodic lines
+	Partial         bool    // it has several, and each logs the whole batch but the tokens of only its own requests
 	Memory          Memory
 
 	reached []float64 // in proportion, the drafts of which at least 0, 1, 2… tokens were accepted
@@ -153,6 +159,8 @@ type Server struct {
 	Start
 	Counts
 	FromStart bool // the log has all its requests
+	// Mixed reports that it stands for several servers, whose lines have no names. Its sources are then guesses.
+	Mixed bool
 
 	stated         string // the arguments in other lines, in Python's syntax, each between a space and a comma
 	announced      string // the version of its next start
@@ -163,9 +171,8 @@ type Server struct {
 	sources        map[int]*Source
 	clock          clock
 
-	posts, finished      int // since they were last counted
-	ends                 Ends
-	postsOfRound, lastAt float64 // of the latest lines, which its engines log together
+	posts, finished int // since they were last counted
+	ends            Ends
 }
 
 // Sample is a periodic line. Its counts are of one moment, and its rates are means since the line before.
@@ -201,6 +208,8 @@ type Sample struct {
 	Interrupted bool
 	// Blocked reports that requests have waited all that time, although no prompt was computed.
 	Blocked bool
+	// Stuck reports that the engine had requests all that time, but neither computed a token nor filled its cache.
+	Stuck bool
 	// Recounted reports that the hit rate has moved meanwhile. Before its pull request 48860, vLLM counted each
 	// attempt to admit a request, and it makes none at max_num_seqs.
 	Recounted bool

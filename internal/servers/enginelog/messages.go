@@ -8,14 +8,19 @@ import (
 	"strings"
 )
 
-// messages are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
-var messages = []struct {
+type message struct {
 	mark string
 	read func(*reader, line)
-}{
+}
+
+// The marks of the periodic lines.
+const vllmPeriodic, sglangPeriodic = "Avg prompt throughput: ", "Decode batch"
+
+// messages are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
+var messages = []message{
 	{`"POST /`, (*reader).access},
-	{"Decode batch", (*reader).decodeBatch},
-	{"Avg prompt throughput: ", (*reader).throughput},
+	{sglangPeriodic, (*reader).decodeBatch},
+	{vllmPeriodic, (*reader).throughput},
 	{"Prefill batch", (*reader).prefillBatch},
 	{"] Received request ", func(_ *reader, l line) { l.server.Engine = cmp.Or(l.server.Engine, VLLM) }},
 	{"] Receive: obj=", func(_ *reader, l line) { l.server.Engine = SGLang }},
@@ -51,7 +56,7 @@ var messages = []struct {
 	{"EngineCore encountered a", (*reader).engineDead},
 	{"EngineDeadError: ", (*reader).fatal},
 	{"EngineCore failed to start", (*reader).fatal},
-	{"hit an exception", (*reader).fatal},
+	{"hit an exception", (*reader).processFailed},
 	{"Watchdog timeout", (*reader).fatal},
 	{"watchdog timeout", (*reader).fatal},
 	{"Fatal Python error: ", (*reader).fatal},

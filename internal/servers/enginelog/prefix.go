@@ -1,7 +1,7 @@
 package enginelog
 
 import (
-	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -14,14 +14,16 @@ const (
 	ownStart   = ownProcess + `|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
 
 	date      = `(?:[A-Z][a-z]{2},? +)+0+,? (?:0000,? (?:@ )?)?|(?:0000[/.-])?00?[/.-]00?(?:[/.-]0000)?,?[ T]`
-	timestamp = `(?:` + date + `)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[])(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\]]|$)`
-	// The stream, the process id of syslog and the name of a Python logger differ between the lines of one server.
-	channel     = `\bstd(?:out|err)\b(?: [FP] )?|\b\[0+\]:|(?:^|[ \[])(?:vllm|sglang|uvicorn)(?:\.[a-z]\w*)+[ :\]]`
+	timestamp = `(?:` + date + `)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[:,])(?:(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\],]|$))+`
+	processID = `\b\[0+\]:` // of syslog
+	// The stream, the process and the name of a Python logger differ between the lines of one server.
+	channel     = `\bstd(?:out|err)\b(?: [FP] )?|` + processID + `|(?:^|[ \[])(?:vllm|sglang|uvicorn)(?:\.[a-z]\w*)+[ :\]]`
 	progressBar = `(?:\r[^\r]*?|[A-Z][a-z]+ [^|\]\r]*: +)?0+%\|.*?\[0+:00.*?\]`
 )
 
 var (
 	startOfLine = regexp.MustCompile(ownStart)
+	startOfPID  = regexp.MustCompile(processID)
 	// startOfMessage is for lines that lack the former, as those of a traceback do.
 	startOfMessage = regexp.MustCompile(`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
 	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, ownStart, timestamp, channel, `[][()|]`}, "|"))
@@ -31,6 +33,7 @@ var (
 type layout struct {
 	mask     string // has a space for each byte that is not part of it
 	hasStart bool   // the engine's own start of line ends it
+	pidAt    int    // where the digits of a process id begin, or 0
 }
 
 func layoutOf(shape string) (l layout) {
@@ -40,13 +43,24 @@ func layoutOf(shape string) (l layout) {
 	} else if start := startOfMessage.FindStringIndex(shape); start != nil {
 		shape = shape[:start[0]]
 	}
+	if pid := startOfPID.FindStringIndex(shape); pid != nil {
+		l.pidAt = pid[0] + 1
+	}
 	l.mask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string { return strings.Repeat(" ", len(part)) })
 	return l
 }
 
-// serverName returns the name in the text before a message. Layouts are kept, because matching the patterns on each
-// line would take most of the time of reading.
-func (r *reader) serverName(before string) string {
+// origin is what the text before a message says of its line.
+type origin struct {
+	name string
+	pid  int    // or 0
+	own  string // the engine's own start of line, with its time
+	layout
+}
+
+// originOf reads the text before a message. Layouts are kept, because matching the patterns on each line would take
+// most of the time of reading.
+func (r *reader) originOf(before string) origin {
 	const longest, mostLayouts = 512, 4096
 	text := []byte(before[:min(len(before), longest)])
 	for i, c := range text {
@@ -68,10 +82,26 @@ func (r *reader) serverName(before string) string {
 			text[i] = before[i]
 		}
 	}
-	name := strings.Join(strings.Fields(string(text)), " ")
+	o := origin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), layout: l}
+	if l.pidAt > 0 {
+		o.pid = int(field(before[l.pidAt:], ""))
+	}
+	if l.hasStart {
+		o.own = before[len(l.mask):]
+	}
+	return o
+}
+
+// serverName returns the name in the text before a message.
+func (r *reader) serverName(before string) string {
 	const separators = " :,.-"
+	o := r.originOf(before)
+	name := o.name
+	if r.processes != nil && o.pid > 0 {
+		name = fmt.Sprint("process ", r.serverProcess(o.pid, before), " of ", name)
+	}
 	// Without a start of line, the name may run on into the message.
-	for end := len(name); !l.hasStart && end >= 0; end-- {
+	for end := len(name); !o.hasStart && end >= 0; end-- {
 		endsWord := end == 0 || end == len(name) || name[end] == ' '
 		if s := r.named[strings.Trim(name[:end], separators)]; endsWord && s != nil {
 			return s.Name
@@ -79,27 +109,3 @@ func (r *reader) serverName(before string) string {
 	}
 	return strings.Trim(name, separators)
 }
-
-const wantNames = "want each line to start with its server's name, as kubectl logs --prefix writes it"
-
-var (
-	errMixed   = errors.New("its lines cannot be assigned to servers, because the throughput lines of several are mixed without their names: " + wantNames)
-	errUnnamed = errors.New("its lines cannot be assigned to servers, because each starts with other text, such as a line number: " + wantNames)
-)
-
-// namesEachLine reports whether no name recurs, although a server would have logged again meanwhile.
-func (r *reader) namesEachLine() bool {
-	all := r.log.Recent
-	return r.lines == len(r.servers) && len(all) > 2 && all[len(all)-1].At-all[0].At > UsualSeconds
-}
-
-// isMixed reports whether many lines have come sooner than one engine writes them.
-func (from *Source) isMixed() bool {
-	const chance = 3 // times are rounded to seconds
-	return from.early > chance && 3*from.early > from.Samples
-}
-
-var errReversed = errors.New("its newest lines come first: want the oldest first, so reverse it with tac")
-
-// isReversed reports whether time mostly runs backwards. It does so once where the log of another pod follows.
-func (from *Source) isReversed() bool { return from.backward > 1 }

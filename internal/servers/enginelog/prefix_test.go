@@ -1,8 +1,6 @@
 package enginelog
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -35,49 +33,4 @@ func TestAServerIsNamedByTheTextBeforeTheEnginesOwn(t *testing.T) {
 		}
 	}
 	expect.Equal(t, "a collector's time and level", newReader("").serverName("[2026-07-07 01:02:03] INFO a-1 INFO: "), "a-1")
-}
-
-func TestLinesThatCannotBeAssignedToServersAreNoticed(t *testing.T) {
-	for name, c := range map[string]struct {
-		starts int
-		gaps   []int
-		mixed  bool
-	}{
-		"one server":                {gaps: []int{10, 11, 9, 70}},
-		"a short interval":          {starts: 1, gaps: []int{5, 5, 5, 5, 5, 6, 5, 5}},
-		"a second attempt to start": {starts: 2, gaps: []int{10}},
-		"four servers":              {gaps: []int{2, 3}, mixed: true},
-		"two in step":               {gaps: []int{0, 10}, mixed: true},
-		"two that take turns":       {starts: 2, gaps: []int{5}, mixed: true},
-	} {
-		text := strings.Repeat(start(8), c.starts)
-		second := 0
-		for i := range 24 {
-			second += c.gaps[i%len(c.gaps)]
-			text += periodic(stamp(second), 1, 1)
-		}
-		expect.Equal(t, name, read(t, text).Mixed != nil, c.mixed)
-	}
-	numbered := ""
-	for i := range 3 {
-		numbered += fmt.Sprint(i, ":", periodic(stamp(10*i), 1, 1))
-	}
-	_, err := Read("a.log", strings.NewReader(numbered), nil)
-	expect.Says(t, "line numbers", err, "a.log: its lines cannot be assigned to servers")
-}
-
-func TestALogWithItsNewestLinesFirstIsNoticed(t *testing.T) {
-	for _, c := range []struct {
-		seconds []int
-		want    error
-	}{
-		{seconds: []int{30, 20, 10}, want: errReversed},
-		{seconds: []int{100, 110, 50, 60, 10, 20}},
-	} {
-		text := ""
-		for _, second := range c.seconds {
-			text += periodic(stamp(second), 1, 1)
-		}
-		expect.Same(t, c.seconds, read(t, text).Mixed, c.want)
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,9 +17,6 @@ const (
 	mostServers = 2048
 )
 
-// tableHeader matches the first line of a table, whose cells may hold pasted logs.
-var tableHeader = regexp.MustCompile(`^"?\w[\w." -]*([,;\t]"?\w[\w." -]*)+\r?\n`)
-
 // Is reports whether the start of a file, which may be compressed, has a line that only an engine logs.
 func Is(head []byte) bool {
 	const mostBytes = 4 << 20
@@ -28,12 +24,13 @@ func Is(head []byte) bool {
 	if err != nil {
 		return false
 	}
-	head, _ = io.ReadAll(io.LimitReader(text, mostBytes)) // it ends anywhere
-	if tableHeader.Match(head) {
+	head, _ = io.ReadAll(io.LimitReader(text, mostBytes))                           // it ends anywhere
+	if tableHeader.Match(head) && !isDownload(head[:min(len(head), longestLine)]) { // its cells may hold pasted logs
 		return false
 	}
 	r := newReader("")
-	_ = eachLine(bytes.NewReader(head), r.line)               // too many servers make a log too
+	// Too many servers make a log too.
+	_ = eachLine(bytes.NewReader(head), func(line string) error { return r.take(entryOf(line)) })
 	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
 	return slices.ContainsFunc(r.servers, func(s *Server) bool { return s.Engine != "" || !mayBeGateway && (s.Posts > 0 || s.Memory.Lacking) })
 }
@@ -48,10 +45,7 @@ func Read(name string, from io.Reader, each func(Sample) error) (*Log, error) {
 func (r *reader) read(from io.Reader) (*Log, error) {
 	text, err := textfile.NewReader(from)
 	if err == nil {
-		err = eachLine(text, r.line)
-	}
-	if err == nil && r.namesEachLine() {
-		err = errUnnamed
+		err = r.readAll(text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.log.Name, err)
@@ -90,45 +84,39 @@ type reader struct {
 
 	assumed string // a version
 	layouts map[string]layout
-	lines   int // with a message
+	export
 	// A paste may have broken the last exception into lines, of which so many more are joined to it.
 	exception line
 	toJoin    int
 }
 
 func newReader(name string) *reader {
-	return &reader{log: Log{Name: name}, named: map[string]*Server{}, layouts: map[string]layout{}}
+	return &reader{
+		log: Log{Name: name}, named: map[string]*Server{}, layouts: map[string]layout{},
+		export: export{mixed: map[string]bool{}, seconds: map[string]float64{}},
+	}
 }
 
-// line reads the first message in a line. One that is quoted belongs to a prompt or a traceback.
-func (r *reader) line(text string) error {
-	for i := range messages {
-		m := &messages[i]
-		at := strings.Index(text, m.mark)
-		if at < 0 || isQuoting(text[:at]) {
-			continue
-		}
-		if strings.Contains(text[at:], "[repeated ") {
-			r.log.Deduplicated = true
-			return nil
-		}
-		r.lines++
+// take reads a line.
+func (r *reader) take(e entry) error {
+	switch text := e.text[e.at:]; {
+	case e.message != nil && strings.Contains(text, "[repeated "):
+		r.log.Deduplicated = true
+	case e.message != nil:
 		r.toJoin = 0
-		m.read(r, line{server: r.server(r.serverName(text[:at])), before: text[:at], text: text[at:], rest: text[at+len(m.mark):]})
-		return r.err
-	}
-	if r.toJoin > 0 {
+		e.message.read(r, line{server: r.server(r.serverName(e.before())), before: e.before(), text: text, rest: text[len(e.message.mark):]})
+	case r.toJoin > 0:
 		r.toJoin--
 		r.exception.text += " " + text
 		r.exception.readShortage()
 	}
-	return nil
+	return r.err
 }
 
 func (r *reader) server(name string) *Server {
 	s := r.named[name]
 	if s == nil {
-		s = &Server{Name: strings.Clone(name), sources: map[int]*Source{}}
+		s = &Server{Name: strings.Clone(name), Mixed: r.mixed[name], sources: map[int]*Source{}}
 		r.named[s.Name] = s
 		r.servers = append(r.servers, s)
 	}

@@ -220,6 +220,9 @@ func FuzzRead(f *testing.F) {
 	f.Add("[1] server_args=ServerArgs(a=<B.C: 'd'>, e={1: [None]})\n" + decode(1, 2, 3))
 	f.Add(prefixed("a \r", newStart+written(interval{posts: 2, computed: 9, hits: 5}, interval{running: 1, external: 100})))
 	f.Add(`{"levelname": "ERROR", "message": "EngineCore encountered a fatal error."}`)
+	f.Add(reversed(numbered("%d h v[1]: ", at(0, 3, 10, 13, 20, 23))))
+	f.Add("Time,Line,labels\n1,INFO Application startup complete,\"{\"\"pod\"\":\"\"a\"\"}\"\n")
+	f.Add(`{"events": [{"logStreamName": "a", "message": "INFO vLLM server version 0.36.0"}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Read("", strings.NewReader(text), nil)
 		if err == nil && l.Arguments != "" && !json.Valid([]byte(l.Arguments)) {

@@ -17,10 +17,11 @@ type Source struct {
 	Counts // of its samples
 
 	last      Sample
+	postsThen int // the access lines of its server at that sample
 	firstAt   float64
 	gap       float64 // before the last sample
 	disturbed bool    // since then, it has computed a prompt or lost a line
-	early     int     // the samples that came out of turn
+	cadence   cadence // of all lines with its rank
 	backward  int     // the samples that are older than the one before, less those that are newer
 	queue     queue
 
@@ -29,35 +30,47 @@ type Source struct {
 	cached, computed float64 // the prompt tokens of SGLang so far
 }
 
-// source returns the engine that wrote a line.
-func (l *line) source() *Source {
-	const mostRanks = 1024
-	rank := int(min(max(0, field(l.before, " Engine ", " DP")), mostRanks))
-	if l.server.sources[rank] == nil {
-		l.server.sources[rank] = &Source{Server: l.server, Rank: rank, window: window{isUnknown: !l.server.FromStart}}
+const mostRanks = 1024
+
+// rankOf returns the data-parallel rank in the text before a message.
+func rankOf(before string) int { return int(min(max(0, field(before, " Engine ", " DP")), mostRanks)) }
+
+// source returns the engine with a rank.
+func (s *Server) source(rank int) *Source {
+	if s.sources[rank] == nil {
+		s.sources[rank] = &Source{Server: s, Rank: rank, window: window{isUnknown: !s.FromStart}}
 	}
-	return l.server.sources[rank]
+	return s.sources[rank]
 }
 
 // throughput reads the periodic line of vLLM (LoggingStatLogger.log).
 func (r *reader) throughput(l line) {
-	from := l.source()
 	s := Sample{
-		Server: l.server, Source: from, Rank: from.Rank, At: l.server.clock.read(l.before),
+		Server: l.server, At: l.server.clock.read(l.before),
 		prompt: field(l.rest, ""), Output: field(l.rest, "generation throughput: "),
 		Running: field(l.rest, "Running: "), Waiting: field(l.rest, "Waiting: ", "Pending: "), deferred: max(0, field(l.rest, "Deferred: ")),
 		Usage: field(l.rest, "KV cache usage: ") / 100, Hits: field(l.rest, "Prefix cache hit rate: ") / 100,
 		Requests: field(l.rest, "Finished: "),
 	}
+	l.server.Partial = l.server.Partial || strings.Contains(l.before, "(ApiServer_1 ")
+	from := l.server.source(rankOf(l.before))
+	if !strings.Contains(l.rest, "Pending: ") { // the engine V0 logged at uneven times
+		from.cadence.add(&s)
+	}
+	if l.server.Mixed {
+		from = from.likeliest(&s)
+	}
+	s.Source = from
+	s.Rank = from.Rank
 	if s.At < from.last.At { // the log of another pod follows
 		from.window = window{isUnknown: true}
 		from.disturbed = true
 		l.server.ends = Ends{}
 	}
-	if from.isEarly(s.At) && !strings.Contains(l.rest, "Pending: ") { // the engine V0 logged at uneven times
-		from.early++
+	s.Seconds = UsualSeconds
+	if !l.server.Mixed {
+		s.Seconds = cmp.Or(from.covered(s.At), r.seconds[l.server.Name], UsualSeconds)
 	}
-	s.Seconds = from.covered(s.At)
 	isWhole := strings.Count(l.rest, "%") >= 2 || strings.HasSuffix(l.rest, "%")
 	if !isWhole || s.isGarbled() {
 		from.disturbed = true
@@ -67,21 +80,14 @@ func (r *reader) throughput(l line) {
 	s.hitRate = max(0, s.Hits)
 	s.growth = s.Usage - from.last.Usage
 	s.sameBatch = s.prompt == 0 && s.growth >= 0 && s.Requests <= 0
+	s.Stuck = s.prompt+s.Output == 0 && s.growth == 0 && min(s.Running+s.Waiting, from.last.Running+from.last.Waiting) > 0
 	admitted := l.server.countRequests(&s)
 	from.countPrompts(&s, r.assumed, admitted, field(l.rest, "External prefix cache hit rate: ")/100)
 	l.server.Aggregated = strings.Contains(l.before, "Engines Aggregated")
 	r.keep(s, VLLM)
 }
 
-// isEarly reports whether a line of vLLM comes sooner than usual, and a shorter interval does not explain that.
-func (from *Source) isEarly(at float64) bool {
-	gap := at - from.last.At
-	isSoon := at > 0 && gap >= 0 && gap < UsualSeconds-1
-	isUneven := gap != from.gap && from.gap <= UsualSeconds
-	return isSoon && (gap == 0 || isUneven || from.Server.overlaps)
-}
-
-// covered returns the seconds of a sample of vLLM. A long gap is idle time or a loss of lines, unless it repeats.
+// covered returns the seconds of a sample of vLLM, or 0 for the first. A long gap is idle time or a loss of lines, unless it repeats.
 func (from *Source) covered(at float64) float64 {
 	const longest = 60
 	gap := at - from.last.At
@@ -90,12 +96,12 @@ func (from *Source) covered(at float64) float64 {
 	if wasBusy := from.last.Output+from.last.prompt > 0; wasBusy && gap > 0 && isRegular {
 		return gap
 	}
-	return cmp.Or(from.last.Seconds, UsualSeconds)
+	return from.last.Seconds
 }
 
 // decodeBatch reads the line that SGLang logs every 40 decode passes. Its rate covers prefills and idle time too.
 func (r *reader) decodeBatch(l line) {
-	from := l.source()
+	from := l.server.source(rankOf(l.before))
 	s := Sample{
 		Server: l.server, Source: from, Rank: from.Rank, At: l.server.clock.read(l.before),
 		Running: field(l.rest, "#running-req: "), Waiting: field(l.rest, "#queue-req: "),
@@ -117,7 +123,7 @@ func (r *reader) decodeBatch(l line) {
 }
 
 func (r *reader) prefillBatch(l line) {
-	from := l.source()
+	from := l.server.source(rankOf(l.before))
 	from.disturbed = true
 	if cached := field(l.rest, "#cached-token: "); cached >= 0 {
 		from.cached += cached
@@ -138,7 +144,7 @@ func (s *Sample) isGarbled() bool {
 func (r *reader) keep(s Sample, engine string) {
 	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
 	server, from := s.Server, s.Source
-	follows := !from.disturbed && !r.log.Deduplicated
+	follows := !from.disturbed && !r.log.Deduplicated && !server.Mixed
 	s.sameBatch = s.sameBatch && follows && s.Running == from.last.Running && s.Running > 0 && s.Output > 0
 	s.keptRunning = follows && s.prompt == 0 && !s.HandedOver && min(s.Running, from.last.Running) > 1
 	s.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)

@@ -2,6 +2,7 @@ package enginelog
 
 import (
 	"cmp"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -87,6 +88,16 @@ func (r *reader) fatal(l line) {
 	}
 }
 
+// failingProcess matches the processes of both engines that report an exception as they end.
+var failingProcess = regexp.MustCompile(`\b(?:WorkerProc|Scheduler|DataParallelController|(?:T|Det)okenizerManager|Multi(?:T|Det)okenizerRouter|(?:TpModel|EAGLE)WorkerClient) $`)
+
+// processFailed reads words that an application may log too.
+func (r *reader) processFailed(l line) {
+	if failingProcess.MatchString(l.before) {
+		r.fatal(l)
+	}
+}
+
 // engineDead reads a fatal line that vLLM logs only once its engine has started. Its clients get the same words.
 func (r *reader) engineDead(l line) {
 	if strings.Contains(l.before, "ERROR ") {
@@ -104,13 +115,8 @@ func (r *reader) end(s *Server, restarted bool) {
 	if s.hasFailed() && isEngine && len(r.log.Deaths) < mostRecent {
 		r.log.Deaths = append(r.log.Deaths, Death{Server: s.Name, Memory: s.Memory, Served: s.Ready, Restarted: restarted})
 	}
-	for _, from := range s.sources {
-		if from.isMixed() {
-			r.log.Mixed = errMixed
-		}
-		if from.isReversed() {
-			r.log.Mixed = errReversed
-		}
+	for _, rank := range slices.Sorted(maps.Keys(s.sources)) {
+		r.judgeTimes(s.sources[rank])
 	}
 }
 
@@ -159,6 +165,8 @@ func (r *reader) finish() *Log {
 			l.Counts.add(&s.Counts)
 			l.Ready = l.Ready || s.Ready
 			l.Drafts = l.Drafts || s.Drafts
+			l.Partial = l.Partial || s.Partial
+			l.Mixed = l.Mixed || s.Mixed
 			l.CacheTokens = cmp.Or(l.CacheTokens, s.CacheTokens)
 			for _, from := range s.sources {
 				l.Engines = append(l.Engines, from)

@@ -95,18 +95,20 @@ func TestOnlyAFatalLineEndsAStart(t *testing.T) {
 	died := []Death{{Server: "a", Served: true}}
 	lacked := []Death{{Server: "a", Served: true, Memory: Memory{Lacking: true}}}
 	for end, want := range map[string][]Death{
-		dump + dead:                                                  died,
-		dump + full:                                                  lacked,
-		dead + full + periodic(stamp(30), 0, 2):                      lacked,
-		"Scheduler hit an exception: " + full:                        lacked,
-		"Watchdog timeout (self.watchdog_timeout=300)\n":             died,
-		"Scheduler watchdog timeout (self.soft=False)\n":             died,
-		"Scheduler watchdog timeout (self.soft=True)\n":              nil,
-		"ERROR ValueError: the prompt is too long\n":                 nil,
-		"INFO:     Shutting down\n" + dead:                           nil,
-		"INFO vLLM server version 0.36.0\n":                          nil,
-		"WorkerProc hit an exception.\n":                             died,
-		"WorkerProc hit an exception.\n" + periodic(stamp(30), 0, 2): nil,
+		dump + dead:                                                     died,
+		dump + full:                                                     lacked,
+		dead + full + periodic(stamp(30), 0, 2):                         lacked,
+		"Scheduler hit an exception: " + full:                           lacked,
+		"Watchdog timeout (self.watchdog_timeout=300)\n":                died,
+		"Scheduler watchdog timeout (self.soft=False)\n":                died,
+		"Scheduler watchdog timeout (self.soft=True)\n":                 nil,
+		"ERROR ValueError: the prompt is too long\n":                    nil,
+		"INFO [app.py:7] the billing hook hit an exception\n":           nil,
+		"[2026-03-01 09:00:30] DetokenizerManager hit an exception: \n": died,
+		"INFO:     Shutting down\n" + dead:                              nil,
+		"INFO vLLM server version 0.36.0\n":                             nil,
+		"WorkerProc hit an exception.\n":                                died,
+		"WorkerProc hit an exception.\n" + periodic(stamp(30), 0, 2):    nil,
 		dead + plain: {{Server: "a", Served: true, Restarted: true}},
 	} {
 		a, b := prefixed("a | ", plain+end), prefixed("b | ", plain)

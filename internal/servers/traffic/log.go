@@ -16,6 +16,8 @@ import (
 
 var wantMeans = ": " + giveMeans
 
+const wantNames = "start each line with its server's name"
+
 // logged holds the periodic lines of one start of a vLLM as steps. Until [logged.server], their tokens are those
 // that were computed during the step, and not those of its finished requests.
 type logged struct {
@@ -76,8 +78,8 @@ func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*re
 
 func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
 	switch {
-	case log.Mixed != nil:
-		return log.Mixed
+	case log.Refusal != nil:
+		return log.Refusal
 	case log.Engine == enginelog.SGLang:
 		return errors.New("SGLang's log has no reliable counts of requests" + wantMeans)
 	case log.Deduplicated:
@@ -122,8 +124,11 @@ func (o *observation) noteLog(log *enginelog.Log) {
 	if log.Others > 0 {
 		o.notes = append(o.notes, "the traffic includes that of "+human.Plural(log.Others, "server")+" with other settings; give the log of one service")
 	}
+	if log.Mixed {
+		o.notes = append(o.notes, "the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+wantNames)
+	}
 	if ms := rebuilt.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
-		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, start each line with its server's name")
+		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, "+wantNames)
 	}
 	if log.Version == "" && rebuilt.Total(o.servers).Hits > 0 {
 		o.notes = append(o.notes, "the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
@@ -134,7 +139,11 @@ func (o *observation) noteLog(log *enginelog.Log) {
 func (l *logged) add(s enginelog.Sample) {
 	atMs := int64(1000 * s.At)
 	span := rebuilt.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
-	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > span.Ms()/2 {
+	togetherMs := span.Ms() / 2
+	if s.Server.Mixed { // they log in turns, up to the rounding of two times
+		togetherMs = span.Ms() - 2000
+	}
+	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > togetherMs {
 		l.steps = append(l.steps, rebuilt.Step{Span: span})
 	}
 	step := &l.steps[len(l.steps)-1]

@@ -67,11 +67,6 @@ var logCarriers = map[string]carrier{
 	},
 }
 
-func TestALogOfSeveralServersNeedsTheirNames(t *testing.T) {
-	_, err := readTexts(t, "", "", carried(contentOf(t, "../../../testdata/loggers/vllm/pods.log.gz"), withPrefix("")))
-	expect.Says(t, "no names", err, "cannot be assigned to servers")
-}
-
 func TestADecodeServersLogNeedsTheSizeOfItsCache(t *testing.T) {
 	text := strings.ReplaceAll(burst("0.36.0", true), "50.0%", "0.0%, External prefix cache hit rate: 100.0%")
 	_, err := readTexts(t, "", "", text)

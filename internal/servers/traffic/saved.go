@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"regexp"
+	"unicode/utf8"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 var (
@@ -25,18 +27,27 @@ var (
 	errNoMatrix = errors.New(`the answer has no samples over time: want that to a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
 )
 
-// readAnswers reads the saved answers of /api/v1/query in a text. One that is short enough to have been edited may have
-// comments and trailing commas.
-func readAnswers(r io.Reader) (all model.Matrix, err error) {
-	const longestEdited = 16 << 20
-	head, err := io.ReadAll(io.LimitReader(r, longestEdited))
-	if err != nil {
+// readSaved streams the answers in a file. Only one that is no strict JSON, such as an edited one with comments, is
+// held as a whole.
+func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
+	all, err := readAnswers(text)
+	if err == nil {
+		return all, nil
+	}
+	again, failure := in.Text()
+	if failure != nil {
+		return nil, failure
+	}
+	whole, failure := textfile.ReadAll(again)
+	if failure != nil {
 		return nil, err
 	}
-	if len(head) < longestEdited {
-		head = textfile.JSON(textfile.Clean(head))
-	}
-	for d := json.NewDecoder(io.MultiReader(bytes.NewReader(head), r)); ; {
+	return readAnswers(bytes.NewReader(textfile.JSON(whole)))
+}
+
+// readAnswers reads the saved answers of /api/v1/query in a text.
+func readAnswers(r io.Reader) (all model.Matrix, err error) {
+	for d := json.NewDecoder(r); ; {
 		var a answer
 		start, err := d.Token()
 		if err == io.EOF {
@@ -102,6 +113,9 @@ func (a *answer) readSeries(d *json.Decoder) error {
 	}
 	if key, _ := splitName(gjson.GetBytes(text, "metric.__name__").Str); roles[key] == unknown {
 		return nil
+	}
+	if !utf8.Valid(text) {
+		return errors.New("not UTF-8")
 	}
 	stream := &model.SampleStream{}
 	a.used = append(a.used, stream)

@@ -75,17 +75,17 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	}
 	o := &observation{source: "log"}
 	var samples model.Matrix
-	err = eachText(inputs, func(name string, text io.Reader) (err error) {
+	err = eachText(inputs, func(in *trace.Input, text io.Reader) (err error) {
 		switch first {
 		case rebuiltFile:
 			t, err = rebuilt.Read(text)
 			return err
 		case answerFile:
-			more, err := readAnswers(text)
+			more, err := readSaved(in, text)
 			samples = append(samples, more...)
 			return err
 		case logFile:
-			return o.readLog(name, text)
+			return o.readLog(in.Name(), text)
 		}
 		return refusePage(text, s)
 	})
@@ -105,14 +105,14 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	return t, named(inputs[0].Name(), err)
 }
 
-func eachText(inputs []*trace.Input, read func(name string, text io.Reader) error) error {
+func eachText(inputs []*trace.Input, read func(*trace.Input, io.Reader) error) error {
 	for _, in := range inputs {
 		text, err := in.Text()
 		if err == nil {
 			text, err = textfile.NewReader(text)
 		}
 		if err == nil {
-			err = read(in.Name(), text)
+			err = read(in, text)
 		}
 		if err != nil {
 			return named(in.Name(), err)

@@ -1,0 +1,170 @@
+package enginelog
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+)
+
+// A log's export is judged by its first lookAhead bytes. One that runs backwards is held whole.
+const (
+	lookAhead = 16 << 20
+	mostHeld  = 1 << 30
+)
+
+// export is what only many lines together show of the way in which a log was written down.
+type export struct {
+	counters  []int        // the fields before a line that name no server, by their positions
+	processes map[int]bool // the process ids of syslog that name servers; nil if none do
+	// By a server's name: whether it stands for several, and else its logging interval if that is short.
+	mixed   map[string]bool
+	seconds map[string]float64
+}
+
+// readAll reads the lines of a text, the oldest first.
+func (r *reader) readAll(text io.Reader) error {
+	const overhead = 64 // bytes of an entry
+	var held []entry
+	var size int
+	var isReversed, isStreaming bool
+	err := eachLine(text, func(line string) error {
+		if isStreaming {
+			return r.take(entryOf(line))
+		}
+		held = append(held, entryOf(line))
+		size += len(line) + overhead
+		if size > mostHeld {
+			return fmt.Errorf("more than %d MiB with the newest lines first: want the oldest first, or a shorter log", mostHeld>>20)
+		}
+		if size > lookAhead && !isReversed {
+			isReversed = r.survey(held)
+			isStreaming = !isReversed
+		}
+		if isStreaming {
+			return r.takeAll(held)
+		}
+		return nil
+	})
+	if err != nil || isStreaming {
+		return err
+	}
+	if isReversed || r.survey(held) {
+		slices.Reverse(held)
+	}
+	return r.takeAll(held)
+}
+
+// takeAll reads the held lines twice, since how a server's first lines count depends on the gaps between all.
+func (r *reader) takeAll(held []entry) error {
+	trial := newReader("")
+	trial.export = r.export
+	for _, e := range held {
+		if err := trial.take(e); err != nil {
+			return err
+		}
+	}
+	trial.finish()
+	for _, e := range held {
+		if err := r.take(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// survey finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
+func (r *reader) survey(held []entry) (isReversed bool) {
+	held = lists.Where(held, func(e entry) bool { return e.message != nil })
+	r.counters = r.findCounters(held)
+	latest := map[string]float64{}
+	writer := map[string]int{} // of an engine's last periodic line
+	known := map[int]bool{}
+	var backward, returns int
+	var c clock
+	for _, e := range held {
+		o := r.originOf(e.before())
+		if at := c.read(o.own); at > 0 {
+			backward += cmp.Compare(cmp.Or(latest[o.name], at), at)
+			latest[o.name] = at
+		}
+		if e.message.mark == vllmPeriodic || e.message.mark == sglangPeriodic {
+			engine := fmt.Sprint(o.name, " ", rankOf(e.before()))
+			if known[o.pid] && writer[engine] != 0 && writer[engine] != o.pid {
+				returns++
+			}
+			known[o.pid] = true
+			writer[engine] = o.pid
+		}
+	}
+	if returns > 0 && returns >= len(known) { // a restart changes the id too, but for good
+		r.processes = map[int]bool{}
+	}
+	return backward > 0
+}
+
+// findCounters returns the positions of the fields that have a new value on most lines. So may the names of servers,
+// if none had the time to log again, but only srun numbers them, and it starts at 0.
+func (r *reader) findCounters(held []entry) (positions []int) {
+	var columns [][]string
+	var times []float64
+	for _, e := range held {
+		o := r.originOf(e.before())
+		for i, value := range fieldsOf(o.name) {
+			if i == len(columns) {
+				columns = append(columns, nil)
+			}
+			columns[i] = append(columns[i], value)
+		}
+		if at := new(clock).read(o.own); at > 0 {
+			times = append(times, at)
+		}
+	}
+	isLong := len(times) > 2 && slices.Max(times)-slices.Min(times) > UsualSeconds
+	for i, column := range columns {
+		values := slices.Compact(slices.Sorted(slices.Values(column)))
+		isNumber := values[0] != "0" && strings.Trim(strings.Join(values, ""), "0123456789") == ""
+		mayBeID := isLong && len(values) > 2 && !strings.HasPrefix(values[0], "pod/") // of kubectl logs --prefix
+		if 4*len(values) > 3*len(column) && (isNumber || mayBeID) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+func fieldsOf(name string) []string {
+	return strings.FieldsFunc(name, func(c rune) bool { return c == ' ' || c == ':' || c == ',' })
+}
+
+// withoutCounters returns a name without the fields that are none of it.
+func (e *export) withoutCounters(name string) string {
+	if e.counters == nil {
+		return name
+	}
+	var kept []string
+	for i, value := range fieldsOf(name) {
+		if !slices.Contains(e.counters, i) {
+			kept = append(kept, value)
+		}
+	}
+	return strings.Join(kept, " ")
+}
+
+// serverProcess returns the id of the server that a process belongs to. vLLM's engines and workers are started after
+// their API server, so its id is the nearest below theirs.
+func (e *export) serverProcess(pid int, before string) int {
+	nearest := 0
+	if strings.Contains(before, "EngineCore") || strings.Contains(before, "Worker") {
+		for other := range e.processes {
+			if other <= pid {
+				nearest = max(nearest, other)
+			}
+		}
+	}
+	pid = cmp.Or(nearest, pid)
+	e.processes[pid] = true
+	return pid
+}

@@ -1,0 +1,133 @@
+package enginelog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+)
+
+func reversed(text string) string {
+	lines := slices.Collect(strings.Lines(text))
+	slices.Reverse(lines)
+	return strings.Join(lines, "")
+}
+
+func numbered(form, text string) string {
+	var all strings.Builder
+	for n, line := range slices.Collect(strings.Lines(text)) {
+		fmt.Fprintf(&all, form+"%s", n+1, line)
+	}
+	return all.String()
+}
+
+// at returns periodic lines at some seconds.
+func at(seconds ...int) string {
+	var text strings.Builder
+	for _, second := range seconds {
+		text.WriteString(periodic(stamp(second), 1, 1))
+	}
+	return text.String()
+}
+
+func TestANameRecurs(t *testing.T) {
+	each := func(form string, seconds ...int) (text string) {
+		for i, second := range seconds {
+			text += fmt.Sprintf(form, i) + at(second)
+		}
+		return text
+	}
+	for name, c := range map[string]struct {
+		text    string
+		servers int
+	}{
+		"two numbered lines":        {numbered("%d:", at(0, 10)), 1},
+		"ids":                       {each("id-%d ", 0, 10, 20), 1},
+		"srun's tasks":              {each("%d: ", 0, 1, 2), 3},
+		"the last line of each pod": {each("chat-%d ", 0, 4, 8), 3},
+		"kubectl's prefix":          {each("[pod/chat-%d/vllm] ", 0, 40, 80), 3},
+		"a restart's process id":    {prefixed("h vllm[7]: ", at(0, 10)) + prefixed("h vllm[9]: ", at(50, 60)), 1},
+		"a new process on each":     {each("h vllm[1%d]: ", 0, 10, 20), 1},
+	} {
+		expect.Equal(t, name, read(t, c.text).Servers, c.servers)
+	}
+}
+
+func TestTheEnginesOwnTimesGiveTheOrder(t *testing.T) {
+	const failure = "INFO 03-01 09:00:01 [a.py:1] Checkpoint size: 1 GiB\nValueError: To serve at least one request, the estimated\nmaximum model length is 512.\n"
+	for _, text := range []string{at(10, 20), at(100, 110, 120, 50, 60, 10, 20), start(8) + failure, periodic("12-31 23:59:55", 1, 1) + at(0, 10, 20)} {
+		expect.Same(t, len(text), read(t, reversed(text)), read(t, text))
+	}
+	inAnotherZone := prefixed("2026-03-01T19:00:00Z ", post+at(10))
+	expect.Equal(t, "a collector's time", read(t, inAnotherZone).Recent[0].Requests, 1)
+	expect.Same(t, "both orders", read(t, prefixed("a ", at(0, 10, 20, 30, 40))+prefixed("b ", at(30, 20, 10))).Refusal, errReversed)
+}
+
+func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
+	slow.Skip(t)
+	noise := strings.Repeat(strings.Repeat(".", 1<<16)+"\n", lookAhead>>16)
+	text := at(0, 10, 20) + noise + at(30, 40, 50)
+	for name, export := range map[string]string{"plain": text, "numbered": numbered("%6d\t", text), "reversed": reversed(text)} {
+		expect.Same(t, name, read(t, export), read(t, at(0, 10, 20, 30, 40, 50)))
+	}
+	expect.Same(t, "a second server", read(t, text+at(53, 60, 63, 70, 73, 80)).Refusal, errMixed)
+}
+
+func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		starts  int
+		gaps    []int
+		hits    []string
+		process string
+		engines int
+		seconds float64 // that the 24 lines cover
+	}{
+		"one server":                {gaps: []int{10, 11, 9, 70}, engines: 1, seconds: 6 * (10 + 11 + 9 + 9)},
+		"a short interval":          {starts: 1, gaps: []int{5}, engines: 1, seconds: 120},
+		"a fraction of a second":    {gaps: []int{2, 3}, engines: 1, seconds: 60},
+		"a second attempt to start": {starts: 2, gaps: []int{10}, engines: 1, seconds: 240},
+		"two, 3 s apart":            {gaps: []int{3, 7}, engines: 2, seconds: 240},
+		"two in step":               {gaps: []int{10, 0}, hits: []string{"75.0", "75.1"}, engines: 2, seconds: 240},
+		"two that started together": {starts: 2, gaps: []int{5}, engines: 2, seconds: 240},
+		"two API servers":           {gaps: []int{5}, process: "ApiServer_1", engines: 2, seconds: 240},
+		"four with their hit rates": {gaps: []int{2, 3}, hits: []string{"10.0", "50.0", "30.0", "70.0"}, engines: 4, seconds: 240},
+	} {
+		text := strings.Repeat(start(8), c.starts)
+		second := 0
+		for i := range 24 {
+			second += c.gaps[i%len(c.gaps)]
+			line := at(second)
+			if c.hits != nil {
+				line = strings.Replace(line, "75.0", c.hits[i%len(c.hits)], 1)
+			}
+			if c.process != "" && i%2 == 1 {
+				line = strings.Replace(line, "APIServer", c.process, 1)
+			}
+			text += line
+		}
+		l := read(t, text)
+		seconds := 0.0
+		for _, s := range l.Recent {
+			seconds += s.Seconds
+		}
+		expect.Same(t, name, []any{l.Refusal, l.Mixed, l.Sources, int(seconds)}, []any{nil, c.engines > 1, c.engines, int(c.seconds)})
+	}
+	expect.Same(t, "each line twice", read(t, at(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errRepeated)
+}
+
+func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
+	line := strings.TrimSpace(at(0))
+	for cells, want := range map[[3]string]bool{
+		{line, line, "hello"}:                  true,
+		{line, "  File a.py", "    raise"}:     true,
+		{line, "hello", "what is a KV cache?"}: false,
+	} {
+		table := fmt.Sprintf("id,message\n1,%q\n2,%q\n3,%q\n", cells[0], cells[1], cells[2])
+		document := fmt.Sprintf(`{"rows": [{"line": %q}, {"line": %q}, {"line": %q}]}`, cells[0], cells[1], cells[2])
+		expect.Equal(t, cells, []bool{Is([]byte(table)), Is([]byte(document))}, []bool{want, want})
+	}
+	expect.Same(t, "after a printed file", read(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plain), read(t, plain))
+}

@@ -1,0 +1,247 @@
+package traffic
+
+import (
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/loggers"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+)
+
+// event is a line as a collector has received it.
+type event struct {
+	n, pod int
+	at     time.Time
+	text   string
+}
+
+func (e event) name() string { return fmt.Sprint("chat-", e.pod) }
+func (e event) iso() string  { return e.at.Format("2006-01-02T15:04:05.000Z") }
+
+const ownTimeForm = "01-02 15:04:05"
+
+var ownTime = regexp.MustCompile(`\d\d-\d\d \d\d:\d\d:\d\d`)
+
+// eventsOf delays each pod by so many seconds more than the one before. A line without a time gets that of the last.
+func eventsOf(t *testing.T, log string, delay int) (all []event) {
+	var at time.Time
+	for line := range strings.Lines(log) {
+		e := event{text: strings.TrimSpace(line)}
+		if rest, named := strings.CutPrefix(e.text, "[pod/chat-"); named {
+			e.pod = int(rest[0] - '0')
+			_, e.text, _ = strings.Cut(rest, "] ")
+		}
+		own := ownTime.FindString(e.text)
+		if own != "" {
+			var err error
+			at, err = time.Parse("2006-"+ownTimeForm, "2026-"+own)
+			expect.NoError(t, err)
+		}
+		e.at = at.Add(time.Duration(e.pod*delay) * time.Second)
+		if own != "" {
+			e.text = strings.Replace(e.text, own, e.at.Format(ownTimeForm), 1)
+		}
+		all = append(all, e)
+	}
+	slices.SortStableFunc(all, func(a, b event) int { return a.at.Compare(b.at) })
+	for i := range all {
+		all[i].n = i + 1
+	}
+	return all
+}
+
+// export writes a log down.
+type export func([]event) string
+
+func asText(line func(event) string) export {
+	return func(all []event) string {
+		var text strings.Builder
+		for _, e := range all {
+			text.WriteString(line(e) + "\n")
+		}
+		return text.String()
+	}
+}
+
+// asLines takes a form for the number, the pod's name, its number, three kinds of time, and the text.
+func asLines(form string) export {
+	return asText(func(e event) string {
+		return fmt.Sprintf(form, e.n, e.name(), e.pod, e.iso(), e.at.UnixMilli(), e.at.Format(time.Stamp), e.text)
+	})
+}
+
+func asRecords(of func(event) fields) export {
+	return asText(func(e event) string { return record(of(e)) })
+}
+
+func asTable(separator rune, header string, row func(event) []string) export {
+	return func(all []event) string {
+		var text strings.Builder
+		text.WriteString(header + "\r\n")
+		w := csv.NewWriter(&text)
+		w.Comma = separator
+		for _, e := range all {
+			w.Write(row(e))
+		}
+		w.Flush()
+		return text.String()
+	}
+}
+
+// asDocument puts a list of records into a form.
+func asDocument(form, indent string, of func(event) fields) export {
+	return func(all []event) string {
+		var records []fields
+		for _, e := range all {
+			records = append(records, of(e))
+		}
+		text, _ := json.Marshal(records)
+		if indent != "" {
+			text, _ = json.MarshalIndent(records, "", indent)
+		}
+		return fmt.Sprintf(form, text)
+	}
+}
+
+func newestFirst(write export) export {
+	return func(all []event) string {
+		all = slices.Clone(all)
+		slices.Reverse(all)
+		return write(all)
+	}
+}
+
+var withNames = asLines("[pod/%[2]s/vllm] %[7]s")
+
+var namedExports = map[string]export{
+	"cat -n":            asLines("%6[1]d\t[pod/%[2]s/vllm] %[7]s"),
+	"grep -n":           asLines("%[1]d:%[2]s  | %[7]s"),
+	"srun":              asLines("%[3]d: %[7]s"),
+	"CloudWatch's text": asLines("EVENTS\t39918%051[1]d\t%[5]d\t%[2]s\t%[7]s\t%[5]d"),
+	"an id":             asLines("%[4]s e%[1]x-7f %[2]s %[7]s"),
+	"one host":          asLines("%[6]s gpu1 vllm[81%[3]d]: %[7]s"),
+	"journalctl -r":     newestFirst(asLines("%[6]s %[2]s vllm[812]: %[7]s")),
+	"journalctl -o json": asRecords(func(e event) fields {
+		pid := 100 * (e.pod + 1)
+		if strings.HasPrefix(e.text, "(EngineCore") {
+			pid += 7
+		}
+		return fields{"_HOSTNAME": "gpu1", "_PID": fmt.Sprint(pid), "MESSAGE": e.text}
+	}),
+	"Filebeat": asRecords(func(e event) fields {
+		return fields{"@timestamp": e.iso(), "message": e.text, "log": fields{"offset": e.n}, "host": fields{"name": "node"}, "kubernetes": fields{"pod": fields{"name": e.name()}}}
+	}),
+	"logcli": newestFirst(asRecords(func(e event) fields {
+		return fields{"labels": fields{"pod": e.name()}, "line": e.text, "timestamp": e.iso()}
+	})),
+	"Grafana's CSV": newestFirst(asTable(',', "Time,Line,pod", func(e event) []string { return []string{e.iso(), e.text, e.name()} })),
+	"Grafana's CSV for Excel": asTable(';', "sep=;\r\n"+`"labels";"Time";"Line"`, func(e event) []string {
+		return []string{record(fields{"pod": e.name()}), e.iso(), e.text}
+	}),
+	"CloudWatch's CSV": asTable(',', "timestamp,message,logStreamName", func(e event) []string {
+		return []string{fmt.Sprint(e.at.UnixMilli()), e.text, e.name()}
+	}),
+	"Logs Insights": newestFirst(asTable(',', "@timestamp,@message,@logStream", func(e event) []string { return []string{e.iso(), e.text, e.name()} })),
+	"Kibana": newestFirst(asTable(',', `"@timestamp","_id","kubernetes.pod.name",message`, func(e event) []string {
+		return []string{e.at.Format("Jan 2, 2006 @ 15:04:05.000"), fmt.Sprint("x", e.n), e.name(), e.text}
+	})),
+	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e event) []string { return []string{e.iso(), "INFO", e.text, e.name()} }),
+	"Grafana's JSON": newestFirst(asDocument("%s", "", func(e event) fields {
+		return fields{"line": e.text, "timestamp": fmt.Sprint(e.at.UnixNano()), "fields": fields{"pod": e.name()}}
+	})),
+	"CloudWatch's JSON": asDocument("{\n\"events\": %s,\n\"searchedLogStreams\": []}", "    ", func(e event) fields {
+		return fields{"logStreamName": e.name(), "timestamp": e.at.UnixMilli(), "message": e.text}
+	}),
+	"gcloud": newestFirst(asDocument("%s\n", "  ", func(e event) fields {
+		return fields{"insertId": fmt.Sprint("x", e.n), "resource": fields{"labels": fields{"container_name": "vllm", "pod_name": e.name()}}, "severity": "ERROR", "textPayload": e.text}
+	})),
+	"Elasticsearch": asDocument(`{"took":1,"hits":{"hits":%s}}`, "", func(e event) fields {
+		return fields{"_source": fields{"kubernetes": fields{"pod_name": e.name()}, "log": e.text + "\n"}}
+	}),
+}
+
+var unnamedExports = map[string]export{
+	"no prefix":      asLines("%[7]s"),
+	"cat -n":         asLines("%6[1]d\t%[7]s"),
+	"Grafana's text": newestFirst(asLines("%[5]d\t%[4]s\t%[7]s")),
+	"API servers": asText(func(e event) string {
+		return strings.Replace(e.text, "APIServer pid=1", fmt.Sprintf("ApiServer_%d pid=10%[1]d", e.pod), 1)
+	}),
+}
+
+// saidBy returns all that a log says, without the names of its servers.
+func saidBy(t *testing.T, text string) *enginelog.Log {
+	t.Helper()
+	expect.Equal(t, "is a log", enginelog.Is([]byte(text[:min(len(text), 1<<14)])), true)
+	l, err := enginelog.Read("", strings.NewReader(text), nil)
+	expect.NoError(t, err)
+	l.Engines = nil
+	for i := range l.Recent {
+		l.Recent[i].Server = nil
+		l.Recent[i].Source = nil
+	}
+	return l
+}
+
+func TestLoggersLogsSayTheSameInEveryExport(t *testing.T) {
+	slow.Skip(t)
+	for _, s := range loggers.All(t) {
+		t.Run(s.Engine+"/"+s.Name, func(t *testing.T) {
+			events := eventsOf(t, contentOf(t, s.Log), 0)
+			want := saidBy(t, withNames(events))
+			for name, write := range namedExports {
+				if got := saidBy(t, write(events)); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: %+v of %d servers, want %+v", name, got.Counts, got.Servers, want.Counts)
+				}
+			}
+			for name, write := range unnamedExports {
+				if len(s.Factors) > 1 {
+					wantSameTotals(t, name, contentOf(t, s.Log), write)
+				} else if got := saidBy(t, write(events)); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: %+v, want %+v", name, got.Counts, want.Counts)
+				}
+			}
+		})
+	}
+}
+
+// wantSameTotals wants an export without names to give the requests and tokens within 2 %, with a caution. Only two
+// servers that log 5 s apart may pass for one.
+func wantSameTotals(t *testing.T, name, log string, write export) {
+	withoutFinished := regexp.MustCompile(`Finished: \d+ reqs, `).ReplaceAllString(log, "")
+	for i, delay := range []int{0, 1, 3, 8} {
+		events := eventsOf(t, []string{log, withoutFinished}[i%2], delay)
+		named, err := readTexts(t, "", "", withNames(events))
+		mixed, failure := readTexts(t, "", "", write(events))
+		expect.NoError(t, cmp.Or(err, failure))
+		got, want := totalsOf(mixed), totalsOf(named)
+		off := func(a, b int) float64 { return math.Abs(float64(a)/float64(b) - 1) }
+		if max(off(got.requests, want.requests), off(got.input, want.input), off(got.output, want.output)) > 0.02 || got.ranks != want.ranks {
+			t.Errorf("%s, %d s apart: %+v, want %+v", name, delay, got, want)
+		}
+		expect.Says(t, name, strings.Join(mixed.Notes, "\n"), "mixed without their names")
+	}
+}
+
+func TestAnAnswerOfAnySizeMayHaveComments(t *testing.T) {
+	slow.Skip(t)
+	answer := saved(vllm("pod=a", 0, 10, 20))
+	want, err := readTexts(t, "", "", answer)
+	expect.NoError(t, err)
+	for _, padding := range []int{0, 17 << 20} {
+		got, err := readTexts(t, "", "", answer+strings.Repeat("\n", padding)+"// the peak\n")
+		expect.NoError(t, err)
+		expect.Same(t, padding, got, want)
+	}
+}
