@@ -85,12 +85,16 @@ func (c *Check) judgeLoad(s *Speed) {
 
 var errNoRange = errors.New("no range of real servers is known for these latency settings: want the calibrated roofline")
 
+// passRange returns the factors on the predicted passes that real servers have under a load.
+func (s *servers) passRange(l *measured.Load) (r calibration.Range, ok bool) {
+	return run.RangeOf(s.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
+}
+
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
 // the other ranges also cover simulations whose passes are at either end of that range, in each draw of arrivals.
 func (s *servers) speedAt(ctx context.Context, l *measured.Load) (*Speed, error) {
-	prompt := int64(l.Figures.InputTokens)
-	passes, ranged := run.RangeOf(s.plan, calibration.TPOT, prompt, l.HasImages())
-	first, _ := run.RangeOf(s.plan, calibration.TTFT, prompt, l.HasImages())
+	passes, ranged := s.passRange(l)
+	first, _ := run.RangeOf(s.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
 	if !ranged {
 		return nil, errNoRange
 	}

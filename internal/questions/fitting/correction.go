@@ -38,6 +38,7 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 		return nil, err
 	}
 	o := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
+	f.inRange = f.isInRange(before)
 	o.Findings, o.Refusal = f.judge(ctx)
 	f.nameAlternatives(ctx, o)
 	o.Findings.Join(c.Findings...)
@@ -113,6 +114,7 @@ type fitter struct {
 	found     *fit.Found
 	names     []string // names of the parameters in found
 	runs      int
+	inRange   bool // see [fitter.isInRange]
 }
 
 // simulate runs all loads.

@@ -95,16 +95,30 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		return found, fmt.Errorf("%s: with the best %s, the %s %s is still off by %s, so the stated configuration is probably wrong. %s, and that all files are from the same servers",
 			l.Name, best, l.StatisticOf(primaryMetric(l).name), primaryMetric(l).name, human.Percent(off), checkDescription)
 	}
-	if beyond(factor, doubtedFactor) && !hitsExplain {
+	if beyond(factor, doubtedFactor) && !f.inRange && !hitsExplain {
 		var doubt metrics.Findings
 		link, remedy := f.plan.Pools[0].AssumedLink()
 		text := human.Join(" ", "Few servers are this far off.", checkDescription+f.neighbours(ctx)+".", link, remedy.Text)
 		doubt.Join(metrics.Finding{Code: "description_in_doubt", Text: text, Advice: remedy})
 		found = append(doubt, found...)
 	} else if t := f.at.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return beyond(term, refusedFactor) }) {
-		found.Add("description_in_doubt", "Few servers are this far off in prefill or decode alone. %s, and that all files are from the same servers.", checkDescription)
+		found.Add("description_in_doubt", "The correction exceeds a factor of 2 in prefill or decode alone. %s, and that all files are from the same servers.", checkDescription)
 	}
 	return found, nil
+}
+
+// isInRange reports whether each load is within the range of real servers, by which [CheckSpeed] calls it normal.
+// For some kinds of server, that range reaches beyond doubtedFactor. before holds the simulations without a correction.
+func (f *fitter) isInRange(before []simulated) bool {
+	for i, l := range f.loads {
+		passes, ranged := f.passRange(l)
+		has := func(factor float64) bool { return passes.Low <= factor && factor <= passes.High }
+		ratio := primaryMetric(l).of(l.Medians) / primaryMetric(l).of(before[i].medians)
+		if !ranged || !has(ratio) && !has(f.at.factor) {
+			return false
+		}
+	}
+	return true
 }
 
 const wrongDescription = "the stated configuration is probably wrong"

@@ -93,6 +93,10 @@ func LogFindings(log *enginelog.Log) (found metrics.Findings) {
 	if log.Arguments == "" && log.Model() != "" {
 		found.Add("deployment_reading", "%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.", log.Name)
 	}
+	if log.Mixed {
+		found.Add("deployment_reading", "%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
+			"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
+	}
 	if log.Deduplicated {
 		found.Add("thin_evidence", "Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.", log.Name)
 	}
@@ -153,6 +157,12 @@ func (l *Logged) judge(s *servers, shown *LogSpeed) *Speed {
 	return speed
 }
 
+// isInRange reports whether [Logged.Check] finds the speed normal.
+func (l *Logged) isInRange() bool {
+	speed := l.judge(l.servers, l.Speed.Of(l.Slowest()))
+	return speed != nil && speed.TPOT.is(Within)
+}
+
 // neighbours returns the nearby descriptions that explain the speed better, and that the log does not rule out.
 func (l *Logged) neighbours() []neighbour {
 	return l.servers.nearer(nil, l.Speed.Factor, func(other *servers) (float64, bool) {
@@ -175,7 +185,7 @@ func (l *Logged) Fit() (*Outcome, error) {
 	o := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if beyond(factor, refusedFactor) {
 		o.Refusal = l.servers.refuseFactor(factor, Factor(factor), wrongDescription, check+namedFactors(l.neighbours()))
-	} else if beyond(factor, doubtedFactor) {
+	} else if beyond(factor, doubtedFactor) && !l.isInRange() {
 		o.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", check, namedFactors(l.neighbours()))
 	}
 	if l.Speed.DecodeOnly {

@@ -53,13 +53,16 @@ func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	}
 	pool := &s.plan.Pools[0]
 	cache := cmp.Or(log.CacheTokens, float64(pool.Longest()))
-	batches := make([]*batch, len(log.Recent))
+	var batches []*batch
 	byEngine := map[*enginelog.Source][]*batch{}
 	for i := range log.Recent {
 		b := &batch{Sample: &log.Recent[i]}
+		if b.Stuck { // it times no pass
+			continue
+		}
 		b.held = cmp.Or(b.Held, b.Usage*cache)
 		b.computed = b.Prompt - b.Cached
-		batches[i] = b
+		batches = append(batches, b)
 		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
 	p := &passes{model: pool.Model}
@@ -119,6 +122,8 @@ func (s *servers) hidesSpeed(log *enginelog.Log) string {
 		return "pipeline parallelism"
 	case log.Aggregated:
 		return "--aggregate-engine-logging"
+	case log.Partial:
+		return "--api-server-count"
 	}
 	return ""
 }

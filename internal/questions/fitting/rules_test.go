@@ -448,3 +448,16 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		want.Same(t, i, fmt.Sprint(f.withTTFT[0], mostMs), fmt.Sprint(c.want, 0))
 	}
 }
+
+func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
+	f := exactFit(serversOf(t))
+	passes, _ := f.passRange(f.loads[0])
+	f.at.factor = 1.01 * passes.High
+	for ratio, isNormal := range map[float64]bool{0.99 * passes.High: true, 1.01 * passes.High: false, 0.99 * passes.Low: false} {
+		want.Equal(t, ratio, f.isInRange([]simulated{{medians: times(100, 10/ratio)}}), isNormal)
+	}
+	f.at.factor = 1.5
+	f.inRange = true
+	found, _ := f.judge(t.Context())
+	want.Equal(t, "doubted", found.Has("description_in_doubt"), false)
+}

@@ -72,7 +72,7 @@ func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, state
 	default:
 		err = h.judge(ctx, base, log)
 	}
-	h.Text = human.Join(" ", h.deaths(log), h.stalls(log), h.Text)
+	h.Text = human.Join(" ", h.deaths(log), h.hang(log), h.stalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
 	}
@@ -97,7 +97,7 @@ func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Lo
 		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
 	}
 	if log.Samples > 0 {
-		h.Text += " " + h.speed(server, log)
+		h.Text = human.Join(" ", h.Text, h.speed(server, log))
 	}
 	return nil
 }
@@ -115,6 +115,9 @@ func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
 	switch {
 	case slowest != nil:
 		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", on(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
+	case position == fitting.Within && longestHang(log) != nil:
+		h.Normal = nil
+		return ""
 	case position == fitting.Within:
 		return "The forward passes are as fast as expected."
 	}

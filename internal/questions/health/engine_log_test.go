@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/loggers"
@@ -246,4 +247,70 @@ func TestLoggersShowThePlantedLimitAndSpeed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// loggedAt returns a log of 20 running requests whose passes take some times as long as predicted, and its server.
+func loggedAt(t *testing.T, model string, factor float64) (text string, set []string) {
+	t.Helper()
+	set = []string{"latency.gpu=h200-sxm"}
+	at := func(output float64) string {
+		lines := strings.ReplaceAll(periodicLines(20, 20, 0, 5), "400.0", fmt.Sprintf("%.1f", output))
+		return "non-default args: {'model': '" + model + "', 'max_model_len': 8192}\n" + lines
+	}
+	h, err := explainLog(t, at(400), set...)
+	expect.NoError(t, err)
+	return at(400 * h.Log.Speed.Factor / factor), set
+}
+
+func TestAServerThatComputesNothingIsNotAsFastAsExpected(t *testing.T) {
+	healthy, set := loggedAt(t, "Qwen/Qwen3-8B", 1)
+	stuck := func(lines, running, usage int) string {
+		return strings.NewReplacer("9.0 tokens", "0.0 tokens", "400.0", "0.0").Replace(periodicLines(lines, running, 0, usage))
+	}
+	_, resumed, _ := strings.Cut(healthy, "\n")
+	for name, c := range map[string]struct {
+		then, want string
+		normal     *bool
+	}{
+		"half a minute":    {stuck(3, 20, 5) + resumed, "The server hung: no token was computed for 30", new(false)},
+		"the last line":    {stuck(1, 20, 5), "The server may hang*20 requests open", nil},
+		"a pause":          {stuck(2, 20, 5) + resumed, "as fast as expected", new(true)},
+		"an idle server":   {stuck(3, 0, 0), "as fast as expected", new(true)},
+		"a prompt in work": {resumed + stuck(1, 1, 9), "as fast as expected", new(true)},
+	} {
+		h, err := explainLog(t, healthy+c.then, set...)
+		expect.NoError(t, err)
+		expect.Says(t, name, h.Text, c.want)
+		expect.Equal(t, name, h.Normal, c.normal)
+		expect.Equal(t, name, strings.Contains(h.Text, "as fast as"), c.want == "as fast as expected")
+	}
+}
+
+func TestFitDoubtsNoSpeedThatIsNormal(t *testing.T) {
+	for model, isNormal := range map[string]bool{"Qwen/Qwen3-8B": false, "Qwen/Qwen3-30B-A3B": true} {
+		text, set := loggedAt(t, model, 1.48)
+		h, err := explainLog(t, text, set...)
+		expect.NoError(t, err)
+		log, err := enginelog.Read("a.log", strings.NewReader(text), nil)
+		expect.NoError(t, err)
+		base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
+		expect.NoError(t, err)
+		server, err := fitting.ReadLog(base, log)
+		expect.NoError(t, err)
+		o, err := server.Fit()
+		expect.NoError(t, err)
+		expect.Equal(t, model, []bool{*h.Normal, o.Findings.Has("description_in_doubt")}, []bool{isNormal, !isNormal})
+	}
+}
+
+func TestUnnamedServersGetACautionAndNoSimulation(t *testing.T) {
+	var lines strings.Builder
+	for i := range 30 {
+		fmt.Fprintf(&lines, "(ApiServer_0 pid=1) INFO 03-01 09:%02d:%d%d %s", i/12, i/2%6, 3*(i%2), periodicLines(1, 20, 50, 9))
+	}
+	h := healthOf(t, smallServer, lines.String())
+	expect.Says(t, "pods", h.Text, "on 2 of 2 engines, most on an unnamed server*not tested*traffic apart*The forward passes")
+	expect.Equal(t, "caution", h.Findings.Has("deployment_reading"), true)
+	h = healthOf(t, smallServer, strings.Replace(lines.String(), "ApiServer_0", "ApiServer_1", 1))
+	expect.Says(t, "API servers", h.Text, "--api-server-count hides")
 }

@@ -58,6 +58,55 @@ func (h *Health) deaths(log *enginelog.Log) string {
 	return text + " Look for the engine's error in the log."
 }
 
+// hangSeconds is the time without a token after which an engine counts as hanging.
+const hangSeconds = 30
+
+// longestHang returns an engine's stuck samples in a row that last longest, or nil. Fewer than hangSeconds count only
+// at its end, because vLLM V1 logs one such line and then falls silent (LoggingStatLogger.log).
+func longestHang(log *enginelog.Log) (longest []enginelog.Sample) {
+	open := map[*enginelog.Source][]enginelog.Sample{}
+	consider := func(stuck []enginelog.Sample, least float64) {
+		if seconds := secondsOf(stuck); seconds >= least && seconds > secondsOf(longest) {
+			longest = stuck
+		}
+	}
+	for _, s := range log.Recent {
+		if s.Stuck {
+			open[s.Source] = append(open[s.Source], s)
+		} else if stuck := open[s.Source]; stuck != nil {
+			consider(stuck, hangSeconds)
+			delete(open, s.Source)
+		}
+	}
+	for _, engine := range log.Engines {
+		consider(open[engine], 0)
+	}
+	return longest
+}
+
+func secondsOf(samples []enginelog.Sample) (seconds float64) {
+	for _, s := range samples {
+		seconds += s.Seconds
+	}
+	return seconds
+}
+
+// hang reports an engine that computed nothing for its requests, or returns "".
+func (h *Health) hang(log *enginelog.Log) string {
+	stuck := longestHang(log)
+	if stuck == nil {
+		return ""
+	}
+	last, seconds := stuck[len(stuck)-1], secondsOf(stuck)
+	where := on(log.NameOf(last.Source))
+	fact := fmt.Sprintf("no token was computed for %s, with %s open", human.Duration(1000*seconds), human.Counted(int(last.Running+last.Waiting), "request"))
+	if seconds < hangSeconds {
+		return fmt.Sprintf("The server may hang%s: at the end of its log, %s. Unless their clients had left, check that it still answers.", where, fact)
+	}
+	h.Normal = new(false)
+	return fmt.Sprintf("The server hung%s: %s.", where, fact)
+}
+
 // stalls reports the engine on which long prompts most often hold up the other requests, or returns "". A line counts
 // if a prompt is in work and a token takes several times as long as between prompts.
 func (h *Health) stalls(log *enginelog.Log) string {

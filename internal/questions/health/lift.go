@@ -28,6 +28,9 @@ func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *eng
 	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
 		return "", errors.New("a prefill or decode server cannot be simulated alone")
 	}
+	if engine.Server.Mixed {
+		return "", errors.New("the log does not tell its servers' traffic apart")
+	}
 	pool := server.Pool()
 	longest := int(pool.Longest())
 	found, err := traffic.OfSamples(log, samples, min(longest, *cmp.Or(pool.Engine.MaxModelLen, &longest)))

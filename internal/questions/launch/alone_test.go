@@ -34,10 +34,13 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 		{text: script, argument: "one", variables: "API_KEY=k HOST=h PORT=1", want: "[--host][h][--port][1]", starts: true},
 		{text: script, argument: "0", variables: "API_KEY=k MODEL=N", want: "[serve][N]", starts: true},
 		{text: script, argument: "1", variables: "API_KEY=k", want: "usage: launch.sh [0|one]"},
+		{text: script, argument: "one --max-num-seqs 8", variables: "API_KEY=k", want: "takes no flags"},
+		{text: script, argument: "0 --enforce-eager", variables: "API_KEY=k", want: "takes no flags"},
+		{text: script, argument: "one 0", variables: "API_KEY=k", want: started, starts: true},
 		{text: script, want: "API_KEY"},
 		{text: printed, want: "API_KEY"},
 	} {
-		cmd := exec.Command(shell, "-c", c.text, "launch.sh", c.argument)
+		cmd := exec.Command(shell, append([]string{"-c", c.text, "launch.sh"}, strings.Fields(c.argument)...)...)
 		cmd.Env = append(strings.Fields(c.variables), "PATH="+bin)
 		said, _ := cmd.CombinedOutput()
 		if starts := cmd.ProcessState.ExitCode() == 7; starts != c.starts || !strings.Contains(string(said), c.want) {

@@ -78,6 +78,9 @@ trap 'stop 143' TERM
 `
 }
 
+// onlyArguments refuses whatever follows the script's own arguments, of which the second is a node's number.
+const onlyArguments = `case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac`
+
 // supervision is the end of such a script.
 const supervision = `
 # When one process ends, end the others.
@@ -245,6 +248,7 @@ func (w *writer) poolNames() (names []string) {
 // commands returns the part of the script that starts the processes for its argument.
 func (w *writer) commands() string {
 	var p page
+	p.line("%s", onlyArguments)
 	p.line(`case "${1:-0}" in`)
 	choices := []string{"0", "one"}
 	w.writeNodes(&p)
