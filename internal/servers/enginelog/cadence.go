@@ -97,8 +97,11 @@ func (from *Source) likeliest(s *Sample) (best *Source) {
 			least = off
 		}
 	}
-	if best == nil {
-		return from.Server.source(rank)
+	if best != nil {
+		return best
 	}
-	return best
+	if !from.Server.Partial {
+		from.Server.Further = max(from.Server.Further, rank/apart)
+	}
+	return from.Server.source(rank)
 }

@@ -161,6 +161,8 @@ type Server struct {
 	FromStart bool // the log has all its requests
 	// Mixed reports that it stands for several servers, whose lines have no names. Its sources are then guesses.
 	Mixed bool
+	// Further counts the servers beyond the first that its mixed lines show.
+	Further int
 
 	stated         string // the arguments in other lines, in Python's syntax, each between a space and a comma
 	announced      string // the version of its next start

@@ -100,6 +100,9 @@ func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
 		server.Context = contextOf(l.start)
 		o.servers = append(o.servers, server)
 	}
+	for _, engine := range log.Engines {
+		o.leastServers = max(o.leastServers, 1+engine.Server.Further)
+	}
 	o.context = max(o.context, contextOf(&log.Start))
 	o.noteLog(log)
 	return nil

@@ -198,7 +198,9 @@ func TestLoggersLogsSayTheSameInEveryExport(t *testing.T) {
 	slow.Skip(t)
 	for _, s := range loggers.All(t) {
 		t.Run(s.Engine+"/"+s.Name, func(t *testing.T) {
+			const mostLines = 600 // of one server, which keeps the test quick
 			events := eventsOf(t, contentOf(t, s.Log), 0)
+			events = events[:min(len(events), mostLines*max(1, len(s.Factors)))]
 			want := saidBy(t, withNames(events))
 			for name, write := range namedExports {
 				if got := saidBy(t, write(events)); !reflect.DeepEqual(got, want) {
@@ -230,6 +232,7 @@ func wantSameTotals(t *testing.T, name, log string, write export) {
 		if max(off(got.requests, want.requests), off(got.input, want.input), off(got.output, want.output)) > 0.02 || got.ranks != want.ranks {
 			t.Errorf("%s, %d s apart: %+v, want %+v", name, delay, got, want)
 		}
+		expect.Equal(t, name+" is of one server", got.servers == 1, name == "API servers")
 		expect.Says(t, name, strings.Join(mixed.Notes, "\n"), "mixed without their names")
 	}
 }

@@ -135,6 +135,8 @@ type observation struct {
 	gateway []rebuilt.Step // of the queues before them
 	notes   []string
 	context int // the longest that a server has logged, or 0
+
+	leastServers int // that ran at once, if a log mixes their lines
 }
 
 func (o *observation) checkDistinct() error {
@@ -161,6 +163,7 @@ func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
 		return nil, err
 	}
 	t.Source = o.source
+	t.Servers = max(t.Servers, o.leastServers)
 	t.Notes = slices.Compact(o.notes)
 	return t, nil
 }
