@@ -1,9 +1,11 @@
 package enginelog
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // What an engine writes before a message is known, so any other text there names the server. These patterns match
@@ -50,6 +52,25 @@ func layoutOf(shape string) (l layout) {
 	return l
 }
 
+// shapeOf returns a text with 0 for each digit, and x for each character of a hexadecimal id.
+func shapeOf(text string) []byte {
+	const shortestID = 4
+	shape := []byte(text)
+	word := 0 // where the current one began
+	for i := 0; i <= len(shape); i++ {
+		if i < len(shape) && isDigit(shape[i]) {
+			shape[i] = '0'
+		} else if i == len(shape) || !unicode.IsLetter(rune(shape[i])) {
+			id := shape[word:i]
+			if len(id) >= shortestID && len(bytes.TrimLeft(id, "0abcdef")) == 0 && bytes.ContainsAny(id, "abcdef") {
+				copy(id, bytes.Repeat([]byte("x"), len(id)))
+			}
+			word = i + 1
+		}
+	}
+	return shape
+}
+
 // origin is what the text before a message says of its line.
 type origin struct {
 	name string
@@ -62,12 +83,7 @@ type origin struct {
 // most of the time of reading.
 func (r *reader) originOf(before string) origin {
 	const longest, mostLayouts = 512, 4096
-	text := []byte(before[:min(len(before), longest)])
-	for i, c := range text {
-		if isDigit(c) {
-			text[i] = '0'
-		}
-	}
+	text := shapeOf(before[:min(len(before), longest)])
 	l, known := r.layouts[string(text)]
 	if !known {
 		if len(r.layouts) == mostLayouts {
@@ -78,7 +94,7 @@ func (r *reader) originOf(before string) origin {
 	}
 	text = append(text[:0], l.mask...)
 	for i, c := range text {
-		if c == '0' {
+		if c != ' ' {
 			text[i] = before[i]
 		}
 	}
