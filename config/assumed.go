@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+const spreadKey = "trace.spread"
+
 // assumed reports whether any key describes traffic by its means.
 func (t *Trace) assumed() bool {
 	return cmp.Or(t.Input, t.Output, t.Cached, t.Spread, t.PauseS) != nil
@@ -38,7 +40,7 @@ func (t *Trace) traffic(context int) *assumed.Traffic {
 	return &assumed.Traffic{
 		Input: *t.Input, Output: *t.Output, Cached: *cmp.Or(t.Cached, new(float64(t.SharedPrefix) / *t.Input)),
 		Spread: *cmp.Or(t.Spread, new(assumed.DefaultSpread)), PauseS: *cmp.Or(t.PauseS, new(assumed.DefaultPauseS)),
-		SystemPrompt: t.SharedPrefix, Context: context, OpenSpread: t.Spread == nil,
+		SystemPrompt: t.SharedPrefix, Context: context,
 	}
 }
 
@@ -57,7 +59,8 @@ func (c *Config) traffic() *assumed.Traffic {
 	if assumed.IsJob(&c.Arrival) {
 		t.AsJob()
 	}
-	if t.OpenSpread && assumed.IsSmallJob(&c.Arrival, c.Metrics, c.Limits) {
+	t.OpenSpread = c.Trace.Spread == nil || !c.wrote(spreadKey)
+	if c.Trace.Spread == nil && assumed.HasStatedLengths(&c.Arrival, c.Metrics, c.Limits) {
 		t.Spread = 0
 	}
 	return t

@@ -266,6 +266,13 @@ func (s servers) unmodelled(pools []*pool) []string {
 	return names
 }
 
+// hasAdapters reports whether the servers run LoRA adapters: by vLLM's flag, by either of SGLang's, or by TensorRT-LLM's option.
+func (s servers) hasAdapters() bool {
+	return s.command != nil && slices.ContainsFunc(s.command.Unmodelled, func(name string) bool {
+		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")
+	})
+}
+
 // findings returns the ways in which the run differs from the server command.
 func (s servers) findings(pools []*pool) (found metrics.Findings) {
 	if s.command == nil {
@@ -276,11 +283,15 @@ func (s servers) findings(pools []*pool) (found metrics.Findings) {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
 		found.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
+	remedy := "check the figures against a replay on that server"
+	if s.hasAdapters() {
+		remedy = "expect that server to be slower, because published runs lose a third to a half of their throughput with LoRA adapters; reprise fit can measure its loss"
+	}
 	switch names, tuning := strings.Join(unmodelled, ", "), len(s.command.Tuning); {
 	case names != "" && tuning > 0:
-		found.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: check the figures against a replay on that server.", names, human.Plural(tuning, "setting"))
+		found.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: %s.", names, human.Plural(tuning, "setting"), remedy)
 	case names != "":
-		found.Add("unmodelled_flag", "This run does not model %s of the server command: check the figures against a replay on that server.", names)
+		found.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", names, remedy)
 	case tuning > 0:
 		found.Add("tuned_kernels", "The server command has %s of kernels, but this run assumes the default kernels: %s.", human.Plural(tuning, "setting"),
 			advice.On("", "correct the times with reprise fit --requests"))

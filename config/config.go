@@ -76,7 +76,7 @@ type Trace struct {
 	Input  *float64 `yaml:"input,omitempty" json:"input,omitempty" doc:"without a trace: mean tokens of a whole prompt (ISL)"`
 	Output *float64 `yaml:"output,omitempty" json:"output,omitempty" doc:"without a trace: mean output tokens (OSL)"`
 	Cached *float64 `yaml:"cached,omitempty" json:"cached,omitempty" doc:"without a trace: prefix cache hit rate that an unlimited cache would reach" empty:"only the shared prefix"`
-	Spread *float64 `yaml:"spread,omitempty" json:"spread,omitempty" doc:"without a trace: coefficient of variation of the lengths; 0 makes them all equal, which is the default for a batch job of up to 1,000 requests" empty:"1"`
+	Spread *float64 `yaml:"spread,omitempty" json:"spread,omitempty" doc:"without a trace: coefficient of variation of the lengths; 0 makes them all equal, which is the default for a batch job, and for a concurrency with a limit on the requests" empty:"1"`
 	PauseS *float64 `yaml:"pause_s,omitempty" json:"pause_s,omitempty" doc:"without a trace: mean seconds between the calls of a conversation" empty:"30"`
 
 	Images    *int         `yaml:"images,omitempty" json:"images,omitempty" doc:"without a trace: images in each request, whose tokens add to input" empty:"1 with image_size, else 0"`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -115,6 +116,11 @@ func (c *Config) keepEarlierRules() {
 	}
 	if c.repeatsThinkTimes() && !c.reading.Wrote("arrival.think_spread") {
 		c.Arrival.ThinkSpread = new(0.0)
+	}
+	const mostEqual = 1000 // versions that stored no spread varied the lengths of a larger job or benchmark
+	isLarge := c.Limits.Requests != nil && *c.Limits.Requests > mostEqual
+	if isLarge && c.Trace.assumed() && c.Trace.Spread == nil && assumed.HasStatedLengths(&c.Arrival, c.Metrics, c.Limits) {
+		c.Trace.Spread = new(assumed.DefaultSpread)
 	}
 }
 

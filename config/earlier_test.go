@@ -4,7 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -29,4 +32,42 @@ func TestAStoredRunKeepsItsLoadBasisAndThinkTimes(t *testing.T) {
 		expect.Same(t, "load_basis", stored.Cluster.GlobalRouter.LoadBasis, c.basis)
 		expect.Same(t, "think_spread", *stored.Arrival.ThinkSpread, c.spread)
 	}
+}
+
+func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
+	const job = "trace.input=100 trace.output=4 arrival.process=burst "
+	stored := regexp.MustCompile(`,\s*"spread": [\d.]+|,\s*"trace.spread"`)
+	for _, c := range []struct {
+		set, spread string
+		isEarlier   bool // its run.json has no spread, and the default of its version was that one
+	}{
+		{set: job + "limits.requests=1001", spread: "0"},
+		{set: job + "limits.requests=1001 trace.spread=0.3", spread: "0.3"},
+		{set: "trace.input=800 trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2", spread: "0.5"},
+		{set: job + "limits.requests=1000", spread: "0", isEarlier: true},
+		{set: job + "limits.requests=1001 trace.spread=1", spread: "1", isEarlier: true},
+		{set: "trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=1001 trace.spread=1", spread: "1", isEarlier: true},
+	} {
+		dir := t.TempDir()
+		simulate(t, config.Sources{Set: strings.Fields(c.set), Out: dir}, config.Options{})
+		for repetition := range 2 {
+			text, err := os.ReadFile(filepath.Join(dir, "run.json"))
+			expect.NoError(t, err)
+			expect.Same(t, c.set, gjson.GetBytes(text, "config.trace.spread").Raw, c.spread)
+			if c.isEarlier && repetition == 0 {
+				text = stored.ReplaceAll(text, nil)
+			}
+			again := t.TempDir()
+			simulate(t, config.Sources{File: write(t, dir, "run.json", string(text)), Out: again}, config.Options{})
+			sameFiles(t, dir, again, "per_request.csv")
+			dir = again
+		}
+	}
+}
+
+func TestAStoredSpreadThatNobodyChoseFollowsTheLoad(t *testing.T) {
+	dir := t.TempDir()
+	simulate(t, config.Sources{Set: strings.Fields("trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=10"), Out: dir}, config.Options{})
+	steady := load(t, config.Sources{File: filepath.Join(dir, "run.json"), Set: []string{"limits.requests=null"}})
+	expect.Same(t, "the spread of a steady load", steady.Plan().Assumed.Spread, 1)
 }

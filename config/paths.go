@@ -105,6 +105,10 @@ func (c *Config) portable() (json.RawMessage, error) {
 	for i, path := range p.Trace.Path {
 		p.Trace.Path[i] = traffic.Public(path)
 	}
+	if t := c.traffic(); t != nil {
+		_, _ = c.sampleTraffic(t) // it lowers an open spread as the run does, which reports any error
+		p.Trace.Spread = &t.Spread
+	}
 	if c.Output.Dir == nil {
 		return json.Marshal(&p)
 	}

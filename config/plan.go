@@ -18,7 +18,7 @@ func (c *Config) Plan() *run.Plan {
 	plan := &run.Plan{
 		GlobalRouter: k.GlobalRouter, LocalRouter: k.Router, RejectUnroutable: k.OnUnroutable == unroutableReject,
 		Cache: k.Cache, DerivesHostGBps: k.Cache.Host() && !c.wrote(hostRateKey),
-		MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
+		MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults, Adapters: c.servers().hasAdapters(),
 		Assumed: c.traffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
 		Findings: c.findings(), Program: c.program,
@@ -63,6 +63,9 @@ func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
 	if c.earlier == nil || !c.earlier.opaque {
 		plan.Info.Derived = append([]string{}, c.derived...)
+		if c.traffic() != nil && c.Trace.Spread == nil {
+			plan.Info.Derived = sortedSet(append(plan.Info.Derived, spreadKey))
+		}
 	}
 	plan.Info.Policy, err = c.policies().record(&plan.Findings)
 	if err != nil {

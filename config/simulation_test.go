@@ -257,9 +257,9 @@ func withoutLines(t *testing.T, dir string) string {
 
 // Errors that only show once the trace is read still name the setting's location.
 func TestTraceErrorsLocateTheSetting(t *testing.T) {
-	path := write(t, t.TempDir(), "t.jsonl", `{"input_length":5,"output_length":5}`+"\n")
+	path := write(t, t.TempDir(), "t.jsonl", strings.Repeat(`{"input_length":5,"output_length":5}`+"\n", 2))
 	_, err := config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}}), config.Options{})
-	want := "--set arrival.mode=trace: arrival.mode: trace: want an arrival timestamp of each task (1 of 1 have none, the first is \"request_1\", line 1), or mode concurrency\n  --rate R or --concurrency N runs a trace without times, and --arrival burst a batch job\n  if each row stands for many requests, leave out the file, and give --input, --output and --rate"
+	want := "--set arrival.mode=trace: arrival.mode: trace: want an arrival timestamp of each task (2 of 2 have none, the first is \"request_1\", line 1), or mode concurrency\n  --rate R or --concurrency N runs a trace without times, and --arrival burst a batch job\n  if each row stands for many requests, leave out the file, and give --input, --output and --rate"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

@@ -54,6 +54,8 @@ type Assumed struct {
 
 	PauseS float64 `json:"pause_s,omitempty"` // think time of a user after an answer
 	Bursts bool    `json:"bursts,omitempty"`  // the arrivals vary more than random ones
+	// ClientsStart is "together" or "one after another" in a closed loop without think times, and otherwise "".
+	ClientsStart string `json:"clients_start,omitempty"`
 
 	EqualLengths bool `json:"equal_lengths,omitempty"` // the lengths do not vary around their means
 	FromTurns    bool `json:"from_turns,omitempty"`    // the cached tokens are those of earlier turns, and no shared prefix
@@ -65,7 +67,10 @@ type Assumed struct {
 
 // String formats the assumptions.
 func (a *Assumed) String() string {
-	if a.Bursts {
+	switch {
+	case a.ClientsStart != "":
+		return "assumed, clients start " + a.ClientsStart + ": " + a.means()
+	case a.Bursts:
 		return "assumed, with bursts: " + a.means()
 	}
 	return "assumed, no bursts: " + a.means()
@@ -131,6 +136,9 @@ func (l *Load) String() string {
 func (l *Load) given() (parts []string) {
 	if l.Assumed != nil && l.IsJob() {
 		job := human.Join(", ", "a batch job of "+human.Counted(l.Tasks, "request"), l.asked())
+		if l.Concurrency != nil && *l.Concurrency > 1 {
+			return []string{job + ", " + l.Assumed.String()}
+		}
 		return []string{job + ", assumed: " + l.Assumed.means()}
 	}
 	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {

@@ -19,7 +19,7 @@ func Check(t trace.Trace, s Settings) error {
 			Want: "the folder with a model's tokenizer.json " + giveTokenizer + ": the trace has text but no token counts"}
 	case r.Calls > math.MaxInt32:
 		return fmt.Errorf("trace: got %d calls, expected at most %d", r.Calls, math.MaxInt32)
-	case s.Mode == ModeTrace && r.Untimed > 0:
+	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scale() != 1): // a single task starts at once
 		return refuseUntimed(t)
 	case s.Mode == ModeTrace && s.span(r) > trace.MaxMs:
 		return &setting.Error{Field: "arrival.speedup", Value: s.Speedup,

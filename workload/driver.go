@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
@@ -110,6 +111,12 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	}
 	if err := Check(t, s); err != nil {
 		return nil, err
+	}
+	if s.Mode == ModeTrace && t.Report().Untimed > 0 { // it is the only task
+		t, err = Drawn(t, &arrival.ProcessSettings{Process: "burst"}, 0)
+		if err != nil {
+			return nil, err
+		}
 	}
 	// A live replay (lateFeedback) never rebuilds prompts, because every server must get the same ones.
 	d.accumulate = accumulates(t.Header()) && !d.lateFeedback

@@ -19,16 +19,11 @@ const (
 	PaceDrawn    = "drawn"    // sampled from the recorded durations of the same name
 )
 
-// minSamples is the number of durations that a name needs to be sampled from its own durations. Rarer names are sampled
-// from those of all names.
-const minSamples = 5
-
 // pace sets the durations of one kind of node.
 type pace struct {
 	kind string
 	x    float64 // the factor of scaled, or the ms of fixed
 	// Recorded durations, sorted so that the order of the trace does not matter.
-	all    []float64
 	byName map[string][]float64
 }
 
@@ -53,13 +48,11 @@ func (p *pace) collect(t trace.Trace, kind trace.Kind) error {
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Kind == kind {
-				p.all = append(p.all, n.DurationMs)
 				p.byName[n.Name] = append(p.byName[n.Name], n.DurationMs)
 			}
 		}
 		return nil
 	})
-	slices.Sort(p.all)
 	for _, own := range p.byName {
 		slices.Sort(own)
 	}
@@ -78,9 +71,6 @@ func (p *pace) ms(task string, n *trace.Node, seed uint64) float64 {
 		return p.x
 	case PaceDrawn:
 		pool := p.byName[n.Name]
-		if len(pool) < minSamples {
-			pool = p.all
-		}
 		return pool[arrival.NewRand(seed, "workload.pace\x00"+task+"\x00"+n.ID).Below(uint64(len(pool)))]
 	}
 	return n.DurationMs

@@ -170,8 +170,8 @@ func TestDrawnToolsFollowNameAndSeedButNotOrder(t *testing.T) {
 		return ms
 	}
 	first := draw(1)
-	if first["longest grep"] >= 40 || first["all rare"] > 30_000 {
-		t.Errorf("grep should draw from its own times, rare tools from all: %v", first)
+	if first["longest grep"] >= 40 || first["all rare"] != 40_000 {
+		t.Errorf("each tool should draw from its own times, however few it has: %v", first)
 	}
 	slices.Reverse(tasks)
 	if !maps.Equal(first, draw(1)) || maps.Equal(first, draw(2)) {

@@ -204,7 +204,7 @@ func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, where string) 
 		remark(cmd.ErrOrStderr(), where)
 	}
 	if advises := !s.Live && !f.quiet && !f.json && f.shard == ""; advises {
-		remark(cmd.ErrOrStderr(), "next: "+afterSweep(s))
+		remark(cmd.ErrOrStderr(), "next: check these predictions on a real server, with reprise replay")
 	}
 	var held []error
 	for _, row := range s.Rows.Rows {
@@ -216,12 +216,4 @@ func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, where string) 
 		return &failure{regressed, fmt.Errorf("in %s, first %w", human.Plural(len(held), "trial"), held[0])}
 	}
 	return nil
-}
-
-// afterSweep names the next step after a simulated sweep.
-func afterSweep(s *study.Sweep) string {
-	if s.SlowerFactor == 0 && slices.ContainsFunc(s.Knees, func(k study.Knee) bool { return k.Meets != nil }) {
-		return "real servers may be slower; --model-error 25% shows their limit"
-	}
-	return "check these predictions on a real server, with reprise replay"
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -19,6 +20,11 @@ func (s *Simulation) expect(ctx context.Context, r *Result) {
 		TTFT:   interval(summary.Latencies.TTFT.Mean, r.ttftError.Low, r.ttftError.High),
 		TPOT:   interval(summary.Latencies.TPOT.Mean, r.passError.Low, r.passError.High),
 		Output: outputRange(summary, r.passError),
+	}
+	if summary.Expected.Output != nil && isClosedLoop(summary.Load) {
+		line := describeOutput(summary.Expected.Output, summary.Scaling.PerMillionOutputTokens)
+		r.Info.Expected = append(r.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
+		r.Info.ExpectedInBrief += "; " + line
 	}
 	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" && summary.Load.IsJob() && !r.Info.Interrupted {
 		r.Info.Expected = append(r.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
@@ -46,12 +52,30 @@ func interval(predicted, low, high float64) *metrics.Interval {
 	return &metrics.Interval{Predicted: predicted, Low: low * predicted, High: high * predicted}
 }
 
+// describeOutput words the range of a throughput, and that of the cost of a million tokens, which may be nil.
+func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
+	text := rounded(rate.Low) + " to " + rounded(rate.High) + " output tok/s"
+	least, most := rate.Predicted/rate.High, rate.Predicted/rate.Low
+	switch c := perMillion; {
+	case c == nil:
+		return text
+	case c.USD != nil:
+		return text + ", at $" + human.Number(*c.USD*least) + " to $" + human.Number(*c.USD*most) + " per million"
+	default:
+		return text + ", at " + rounded(c.GPUHours*least) + " to " + rounded(c.GPUHours*most) + " GPU-hours per million"
+	}
+}
+
+func isClosedLoop(l *metrics.Load) bool {
+	return l != nil && l.Rate == nil && (l.Users != nil || l.Concurrency != nil)
+}
+
 // outputRange returns the throughput that follows from the range of the passes, or nil if the arrivals set the
 // throughput. An overloaded fleet is as much slower as its passes. In a closed loop, only the time that a task
 // spends in the model changes.
 func outputRange(s *metrics.Summary, passes calibration.Range) *metrics.Interval {
 	l := s.Load
-	isClosed := l != nil && l.Rate == nil && (l.Users != nil || l.Concurrency != nil)
+	isClosed := isClosedLoop(l)
 	inModel := 1.0
 	switch t := s.Tasks; {
 	case !isClosed && isSaturated(s):

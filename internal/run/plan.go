@@ -38,6 +38,7 @@ type Plan struct {
 	MetaStore        cluster.MetaStoreSettings
 	Transfer         cluster.TransferSettings
 	Faults           []fleet.Fault
+	Adapters         bool // the real servers run LoRA adapters, whose cost lies outside every error range
 
 	// Program decides wherever a mode or a scaling policy is "program". Each run starts it anew.
 	Program     *policy.Program

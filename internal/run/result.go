@@ -52,9 +52,11 @@ func inBrief(r calibration.Range, ms float64) string {
 		ms /= 1000
 		unit = "s"
 	}
-	rounded := func(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 	return rounded(r.Low*ms) + " to " + rounded(r.High*ms) + " " + unit
 }
+
+// rounded formats an end of a range, with a digit less than a figure has.
+func rounded(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
 // result summarizes a run that has released so many tasks of t, which is nil for a server.
 func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
@@ -106,7 +108,7 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 		summary.KnowsPrefixes = !LengthsOnly(t)
 	}
 	var passError, ttftError calibration.Range
-	if t != nil && len(deployments) == len(p.Pools) {
+	if t != nil && len(deployments) == len(p.Pools) && !p.Adapters {
 		passError = widest(deployments, calibration.TPOT)
 		ttftError = widest(deployments, calibration.TTFT)
 		ttftMs, tpotMs := summary.Latencies.TTFT.Mean, summary.Latencies.TPOT.Mean

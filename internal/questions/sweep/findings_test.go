@@ -59,6 +59,8 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 	row := func(label string, attainment, reuse, gpus float64) study.Row {
 		r := rowWith(label, attainment, 1)
 		r.GPUs = &gpus
+		r.Settings.Add("cluster.router.mode", label)
+		r.Settings.Add("cluster.prefill.num_instances", map[string]int{"one": 0, "100": 2, "by load": 2}[label])
 		r.Summary = fmt.Appendf(nil, `{"%s":%v,"deployments":[{"instances":%v,"dp_size":1}]}`, study.ReuseColumn, reuse, gpus)
 		return r
 	}
@@ -72,6 +74,7 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 		{"it passes", "pools", row("one", 0.95, 0.55, 8), false},
 		{"it is smaller", "pools", row("one", 0.8, 0.55, 4), false},
 		{"the router is the question", "cluster.router.mode", row("random", 0.8, 0.55, 8), false},
+		{"variants differ only in the router", "setup", row("by load", 0.8, 0.55, 8), false},
 		{"another load", Users, row("200", 0.8, 0.55, 8), false},
 	} {
 		s := Conclude([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)

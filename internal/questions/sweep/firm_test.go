@@ -112,6 +112,9 @@ func TestOppositesOfMeansChangeOnlyWhatWasAssumed(t *testing.T) {
 	for _, c := range []struct{ given, harder, easier string }{
 		{"arrival.rate=1", "arrival.process=gamma arrival.cv=2", "trace.spread=0 trace.shared_prefix=600"},
 		{"arrival.users=1", "trace.spread=1.5", "trace.spread=0 trace.shared_prefix=600"},
+		{"arrival.process=burst limits.requests=2000", "trace.spread=1", ""},
+		{"arrival.process=burst limits.requests=2000 trace.spread=0", "", ""},
+		{"arrival.concurrency=8 limits.requests=20", "trace.spread=1", "trace.shared_prefix=600"},
 		{"arrival.rate=1 arrival.process=poisson trace.spread=1 trace.shared_prefix=100", "", "trace.pause_s=5"},
 	} {
 		base, err := config.LoadBase(config.Sources{Set: strings.Fields("trace.input=1000 trace.output=10 trace.cached=0.6 " + c.given)})

@@ -131,9 +131,15 @@ func harderTraffic(o *Opposite, p *Point) bool {
 	if p.Plan.Assumed == nil {
 		return false
 	}
-	if p.assumesPoisson() {
+	switch t := *p.Plan.Assumed; {
+	case p.assumesPoisson():
 		o.add(inBursts, "", bursts...)
-	} else if p.allowsSpread(spread) {
+	case t.OpenSpread && t.Spread == 0: // a job or a benchmark gets the spread of other traffic, as far as its context allows
+		t.Spread = assumed.DefaultSpread
+		if _, err := t.Sample(uint64(p.Plan.Seed)); err == nil && t.Spread > 0 {
+			o.add("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread), assign("trace.spread", t.Spread))
+		}
+	case p.allowsSpread(spread):
 		o.add("lengths vary more", "", assign("trace.spread", spread))
 	}
 	return o.Set != nil
@@ -151,6 +157,9 @@ func easierTraffic(o *Opposite, p *Point) bool {
 	if t.Spread > 0 && p.allowsSpread(0) {
 		o.ease("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
 		o.code = "long_prompts"
+		if assumed.HasClients(&p.Plan.Arrival) { // equal requests that start together stay in step, and wait for each other
+			o.add("the clients start one after another, unlike a benchmark's", "")
+		}
 	}
 	cached := int(t.Cached * t.Input)
 	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace && p.Plan.Arrival.Rate != nil && p.trace.Header().Extended

@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,7 +14,8 @@ import (
 const reuseApart = 0.1
 
 // losesByReuse warns if a system misses the target with far fewer cache hits than one that meets it under the
-// same load on no more GPUs. It is silent if the sweep varies the router or a cache on purpose.
+// same load on no more GPUs. It is silent if the sweep varies the router or a cache on purpose, by an axis
+// or in variants that differ in nothing else.
 func losesByReuse(results *study.Results) (found metrics.Findings) {
 	if slices.ContainsFunc(results.Axes, changesReuse) {
 		return nil
@@ -35,7 +37,7 @@ func losesByReuse(results *study.Results) (found metrics.Findings) {
 		if winner == nil || loser.Meets(results.Target) || !isRouted(loser) || loser.GPUs == nil || winner.GPUs == nil {
 			continue
 		}
-		if *loser.GPUs >= *winner.GPUs && reuseOf(winner)-reuseOf(loser) >= reuseApart {
+		if *loser.GPUs >= *winner.GPUs && reuseOf(winner)-reuseOf(loser) >= reuseApart && !differOnlyInReuse(loser, winner) {
 			found.Add("reuse_differs", "With %s, the SLO is missed and the prefix cache hit rate is %s, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
 				name(loser), human.Percent(reuseOf(loser)), human.Percent(reuseOf(winner)), name(winner))
 			break
@@ -46,6 +48,20 @@ func losesByReuse(results *study.Results) (found metrics.Findings) {
 
 func changesReuse(axis string) bool {
 	return strings.Contains(axis, "router") || strings.Contains(axis, "cache") || strings.Contains(axis, "caching")
+}
+
+// differOnlyInReuse reports whether two rows have other routers or caches, and are otherwise equal.
+func differOnlyInReuse(a, b *study.Row) bool {
+	others := func(row *study.Row) map[string]string {
+		values := map[string]string{}
+		for _, m := range row.Settings {
+			if !changesReuse(m.Key) {
+				values[m.Key] = string(m.Value)
+			}
+		}
+		return values
+	}
+	return maps.Equal(others(a), others(b))
 }
 
 func reuseOf(row *study.Row) float64 { return row.Figure(study.ReuseColumn) }

@@ -55,7 +55,7 @@ func JudgedBy(sla *metrics.SLA, calls string) string {
 	return calls
 }
 
-// RangeOf says what real servers would show in place of a simulation's mean latencies. It is "" if that is not known.
+// RangeOf says what real servers would show in place of a simulation's means. It is "" if that is not known.
 func RangeOf(e *metrics.Expected) string {
 	if e == nil {
 		return ""
@@ -66,16 +66,24 @@ func RangeOf(e *metrics.Expected) string {
 	if e.Unchecked {
 		return "This load may be near capacity, where no error range is known."
 	}
+	if ranges := Ranges(e); ranges != "" {
+		return "In 8 of 10 cases, real servers show " + ranges + "."
+	}
+	return ""
+}
+
+// Ranges lists the ranges of the mean latencies and of the throughput, or returns "" if there are none.
+func Ranges(e *metrics.Expected) string {
 	var parts []string
 	for i, r := range []*metrics.Interval{e.TTFT, e.TPOT} {
 		if r != nil {
 			parts = append(parts, "a mean "+[...]string{"TTFT", "TPOT"}[i]+" of "+human.Duration(r.Low)+" to "+human.Duration(r.High))
 		}
 	}
-	if parts == nil {
-		return ""
+	if r := e.Output; r != nil {
+		parts = append(parts, human.Short(r.Low)+" to "+human.Short(r.High)+" output tok/s")
 	}
-	return "In 8 of 10 cases, real servers show " + ListOf(parts) + "."
+	return ListOf(parts)
 }
 
 // HourlyPrice words the price of an hour, or returns "" if it is not known.

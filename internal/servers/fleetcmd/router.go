@@ -24,6 +24,7 @@ type routerProgram struct {
 	// variable stands in for that flag, and policy for both.
 	variable, policy string
 	modes            map[string]string // cluster.router.mode by policy
+	nearest          map[string]string // the most similar mode of a policy that has none
 	ranks            string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
 	unmodelled       []string          // prefixes of flags that change results but set no key
 }
@@ -61,7 +62,8 @@ var routerPrograms = []*routerProgram{
 
 var productionStack = &routerProgram{
 	name: "the production stack's router", starts: []string{"vllm_router.app"}, flag: "routing-logic",
-	modes: map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
+	modes:   map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
+	nearest: map[string]string{"prefixaware": "cache_aware", "kvaware": "cache_aware"},
 }
 
 // routerKeys pairs the flags of each mode with the keys under cluster.router.
@@ -223,13 +225,17 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 		mode = "random"
 	}
 	if mode == "" {
-		at := policy
-		if !r.has(flag) {
-			at = r.start
+		at, cause := r.start, "a policy that Reprise does not model"
+		if r.has(flag) {
+			at = policy
+			cause = fmt.Sprintf("%.40q is %s", policy.Text(), cause)
+		}
+		if near := p.nearest[policy.Text()]; near != "" {
+			cause += " (the nearest is " + near + ")"
 		}
 		return t, &servercmd.Gap{
 			Key: servercmd.RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()),
-			Cause: "a policy that Reprise does not model", Word: at,
+			Cause: cause, Word: at,
 		}
 	}
 	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {

@@ -125,7 +125,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation) {
 }
 
 // bucketsPay compares the cheapest fleet with buckets to that with one pool. It returns "" unless both
-// were searched.
+// were searched. Buckets make up for some faults of a router, and no search sizes one pool with every router.
 func bucketsPay(all []study.Alternative) string {
 	var one, divided []*study.Fleet
 	searched := false
@@ -140,20 +140,21 @@ func bucketsPay(all []study.Alternative) string {
 			one = append(one, a.Fleet)
 		}
 	}
+	const untried = "; routers that were not tried for one pool may close the gap"
 	switch {
 	case !searched || one == nil && divided == nil:
 		return ""
 	case divided == nil:
 		return "do not pay: no fleet with buckets was found"
 	case one == nil:
-		return "pay: no fleet with one pool was found"
+		return "pay: no fleet with one pool was found" + untried
 	}
 	cheapest := slices.MinFunc(divided, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
-	verdict := "do not pay: "
+	sizes := amountOf(cheapest) + " with buckets, " + amountOf(one[0]) + " with one pool"
 	if isCheaper(cheapest, one[0]) {
-		verdict = "pay: "
+		return "pay: " + sizes + untried
 	}
-	return verdict + amountOf(cheapest) + " with buckets, " + amountOf(one[0]) + " with one pool"
+	return "do not pay: " + sizes
 }
 
 // isCorrected reports whether a correction from reprise fit applies to all pools of a fleet.

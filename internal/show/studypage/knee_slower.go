@@ -36,6 +36,34 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 	}
 }
 
+// addRange says what real servers would show at the highest load that meets the target, if the latency model has ranges.
+func addRange(t *page.Table, s *study.Sweep) {
+	var highest *study.Point
+	for i, p := range s.Points {
+		isKnee := func(k study.Knee) bool {
+			return k.Meets != nil && *k.Meets == *p.Load && slices.Equal(k.Labels, p.Labels)
+		}
+		if p.Expected == nil || p.Slower || !slices.ContainsFunc(s.Knees, isKnee) {
+			continue
+		}
+		if highest == nil || *p.Load >= *highest.Load { // a longer run comes last, and wins
+			highest = &s.Points[i]
+		}
+	}
+	if highest == nil {
+		return
+	}
+	text := "may be slower, and so not keep up"
+	if ranges := page.Ranges(highest.Expected); ranges != "" {
+		text = "may have " + ranges
+	}
+	text += " at " + loadOfSeries(s, highest.Labels, *highest.Load)
+	if s.SlowerFactor == 0 {
+		text += "; --model-error 25% shows their limit"
+	}
+	t.AddText("real servers", text)
+}
+
 // addSlowerKnees says up to which loads the series meet the target if their passes are slower.
 func addSlowerKnees(t *page.Table, s *study.Sweep) {
 	var texts []string

@@ -117,11 +117,12 @@ func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 		}
 		return a
 	}
+	const untried = "; routers that were not tried for one pool may close the gap"
 	for want, all := range map[string][]study.Alternative{
 		"": {of("prefill + decode", 8)},
-		"pay: 4 GPUs with buckets, 8 GPUs with one pool":        {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
-		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool": {of("one", 8), of("buckets at 1, strict", 8)},
-		"do not pay: no fleet with buckets was found":           {of("one", 8), of("buckets at 1, strict", 0)},
+		"pay: 4 GPUs with buckets, 8 GPUs with one pool" + untried: {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
+		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool":    {of("one", 8), of("buckets at 1, strict", 8)},
+		"do not pay: no fleet with buckets was found":              {of("one", 8), of("buckets at 1, strict", 0)},
 	} {
 		(&study.Recommendation{Alternatives: all}).RestoreBorders()
 		if got := bucketsPay(all); got != want {

@@ -64,6 +64,7 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	if onlyAnswer {
 		addGivenLoads(&t, s)
 	}
+	addRange(&t, s)
 	addSlowerKnees(&t, s)
 	addShifts(&t, loadShifts(s.DependsOn, s.Axes, s.Knees))
 	fleet, load := "first trial", "its load"

@@ -49,8 +49,8 @@ var (
 	inputField  = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
 	outputField = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
 	spreadField = field{name: "spread", label: "Length spread", key: "trace.spread", takesOthers: true,
-		options: []option{{value: "", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}},
-		help:    "Real lengths vary about as much as their mean; those of benchmarks are often equal. The number is their coefficient of variation"}
+		options: []option{{value: "", text: "wide (1)", group: "If not set"}, {value: "1", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}},
+		help:    "Real lengths vary about as much as their mean; those of benchmarks are often equal, as are those of a batch unless you choose. The number is their coefficient of variation"}
 	prefixField  = field{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
 	cachedField  = field{name: "cached", label: "Earlier turns", unit: "%", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
 	pauseField   = field{name: "pause", label: "Think time", unit: "s", example: "30", needed: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}

@@ -54,7 +54,7 @@ func (f form) traffic() g.Node {
 		h.Div(h.ID("labels"), f.control(matchField, "")),
 		f.grid([]field{loadField, scaleField, countField, copiesField, axisField,
 			inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
-		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Requests at once are a steady load, not a burst: each follows as soon as another has ended.")),
+		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Requests at once are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
 		h.Div(h.Data("when", "log-users"), h.Hidden(""), hint("Each user or agent repeats the tasks of the log, with their pauses.")),
 		h.Details(f.when(imageFields[0]), h.Summary(g.Text("Images and random tokens")), f.grid(imageFields, ""), f.control(contentField, "")),
 		benchmarkSlot.place(),

@@ -14,21 +14,25 @@ import (
 // IsJob reports whether the traffic is a batch job, whose requests are all there from the start.
 func IsJob(a *workload.Settings) bool { return a.Process == "burst" }
 
-// IsBenchmark reports whether a closed loop sends a fixed number of requests, as vllm bench serve does with
-// --num-prompts and --max-concurrency. All are measured, because a warm-up could use them up.
-func IsBenchmark(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	calls := *cmp.Or(limits.Requests, new(0))
-	isTimed := a.Profile != nil || w != metrics.Window{}
-	return withoutPauses(a) && a.Rate == nil && !isTimed && calls >= 1 && calls <= mostCalls
+// HasStatedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch job and in
+// a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and --max-concurrency.
+func HasStatedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	return IsJob(a) || isCounted(a, w, limits)
 }
 
-// IsSmallJob reports whether a batch job or a benchmark has so few requests that it would end with its longest
-// drawn output, which the user never gave. Its lengths are therefore equal by default.
-func IsSmallJob(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	const most = 1000 // the default --num-prompts of vllm bench serve
-	isFew := limits.Requests != nil && *limits.Requests <= most
-	return isFew && (IsJob(a) || IsBenchmark(a, w, limits))
+// IsBenchmark reports whether all requests of such a closed loop are drawn and measured, because a warm-up could use
+// them up. More than a run can draw are measured as a steady load.
+func IsBenchmark(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	return isCounted(a, w, limits) && *limits.Requests <= mostCalls
 }
+
+func isCounted(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	isTimed := a.Profile != nil || w != metrics.Window{}
+	return HasClients(a) && !isTimed && *cmp.Or(limits.Requests, new(0)) >= 1
+}
+
+// HasClients reports whether a number of clients sets the load, each of which sends its requests back to back.
+func HasClients(a *workload.Settings) bool { return withoutPauses(a) && a.Rate == nil }
 
 // checkJob refuses a batch job whose size is not given by the limit on requests alone.
 func checkJob(a *workload.Settings, limits workload.Limits) error {

@@ -104,6 +104,7 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 		profile.DurationS = new(fill(w, max(slower*t.meanTurns()*turnS, withRamp*t.meanTurns()*t.TurnS), windowS))
 	}
 	a.Profile = &profile
+	t.staggered = t.RampMs(a, w) > 0
 	const mostRepeated = 50_000 // they stay in memory
 	s, err := t.draw(t.enough(min(2*slots*t.meanTurns(), mostRepeated)), seed)
 	if err != nil {
@@ -258,6 +259,11 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 	}
 	if asked.Users != nil {
 		l.Assumed.PauseS = t.PauseS
+	}
+	if t.staggered {
+		l.Assumed.ClientsStart = "one after another"
+	} else if HasClients(asked) {
+		l.Assumed.ClientsStart = "together"
 	}
 	if p := asked.DrawnArrivals(); p != nil {
 		l.Assumed.Bursts = hasBursts(p)

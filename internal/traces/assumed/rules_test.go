@@ -29,14 +29,15 @@ func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
 	for _, c := range []struct {
 		load     func(*workload.Settings)
 		requests int
-		want     string // a benchmark, small, refused
+		want     string // a benchmark, stated lengths, refused
 	}{
-		{slots, 1, "true true false"}, {slots, 1000, "true true false"}, {slots, 1001, "true false false"}, {slots, mostCalls, "true false false"},
+		{slots, 1, "true true false"}, {slots, 1000, "true true false"}, {slots, 1001, "true true false"}, {slots, mostCalls, "true true false"},
+		{slots, mostCalls + 1, "false true false"},
 		{slots, 0, "false false false"}, {users, 5, "false false false"}, {steady, 5, "false false false"}, {func(*workload.Settings) {}, 5, "false false true"},
-		{atOnce, 1, "false true false"}, {atOnce, mostCalls, "false false false"}, {atOnce, mostCalls + 1, "false false true"},
+		{atOnce, 1, "false true false"}, {atOnce, mostCalls, "false true false"}, {atOnce, mostCalls + 1, "false true true"},
 	} {
 		a, limits := loadOf(c.load), workload.Limits{Requests: &c.requests}
-		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), IsSmallJob(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
+		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), HasStatedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
 	}
 	expect.Same(t, "with a window", IsBenchmark(loadOf(slots), metrics.Window{Seconds: new(1.0)}, workload.Limits{Requests: new(5)}), false)
 	traffic := chats()

@@ -63,6 +63,7 @@ type Traffic struct {
 	TurnS float64
 
 	prompts, answers [2]int // the least and the most tokens of the last trace
+	staggered        bool   // the slots of the last load open one after another
 }
 
 // Prompt returns the mean tokens of a prompt with its images.
@@ -153,6 +154,9 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		lengths += fmt.Sprintf(", and each user has a mean think time of %s s", human.Short(t.PauseS))
 	case IsJob(a):
 		lengths += ", and all requests are there from the start"
+		if t.OpenSpread && t.Spread == 0 {
+			ending = " A job whose lengths vary takes longer, which trace.spread shows."
+		}
 	case process == nil:
 		lengths += ", and each slot sends its next request at once"
 	case process.Process == "poisson":
