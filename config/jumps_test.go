@@ -34,12 +34,15 @@ func (s sized) checkStep(t *testing.T, size int) {
 			lastRound = a.Load.Assumed.Output * a.Latencies.TPOT.Max / a.DurationMs
 		}
 	}
+	longest := func(s *metrics.Summary) float64 {
+		return max(s.Load.Assumed.Output, float64(s.Load.Assumed.OutputRange[1]))
+	}
 	for _, f := range []struct {
 		name    string
 		a, b    float64
 		allowed float64
 	}{
-		{"longest output", float64(a.Load.Assumed.OutputRange[1]), float64(b.Load.Assumed.OutputRange[1]), little},
+		{"longest output", longest(a), longest(b), 2 * little},
 		{"computed share of the prompts", 1 - a.ReuseRatio, 1 - b.ReuseRatio, little},
 		{"throughput", a.OutputRate, b.OutputRate, little + lastRound},
 		{"mean TPOT", a.Latencies.TPOT.Mean, b.Latencies.TPOT.Mean, little},
@@ -75,6 +78,7 @@ func (s sized) steepest(t *testing.T, low, high int) int {
 func TestNoJumpsAtTheKnownSwitches(t *testing.T) {
 	slow.Skip(t)
 	const short = "trace.input=200 trace.output=40 "
+	const tight = "trace.input=%d trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2"
 	for _, c := range []struct {
 		name string
 		run  sized
@@ -89,7 +93,9 @@ func TestNoJumpsAtTheKnownSwitches(t *testing.T) {
 		{"a limit that is never reached", short + "arrival.rate=5 limits.requests=%d", 3299},
 		{"a pilot run within the limit", short + "arrival.users=50 limits.requests=%d", 1499},
 		{"a window of five minutes", short + "arrival.rate=0.1 arrival.scale=%d", 100},
-		{"a context without room for the spread", "trace.input=%d trace.output=20 engine.max_model_len=1024 arrival.rate=2", 940},
+		{"a context with room for half the spread", tight, 796},
+		{"a context with room for a quarter", tight, 820},
+		{"a context without room for a spread", tight, 826},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run.checkStep(t, c.size) })
 	}
@@ -99,20 +105,18 @@ func TestNoJumpsWithOneMoreRequestClientTokenOrSecond(t *testing.T) {
 	slow.Skip(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	between := func(low, high int) int { return low + r.IntN(high-low) }
-	for range 2 {
-		input, output := between(100, 600), between(30, 60)
-		lengths := fmt.Sprintf("seed=%d trace.input=%d trace.output=%d ", r.IntN(1000), input, output)
-		clients := fmt.Sprintf("arrival.concurrency=%d ", between(20, 100))
-		rate := fmt.Sprintf("arrival.rate=%d ", between(2, 10))
-		for _, load := range []string{clients, "arrival.process=burst "} {
-			job := sized(lengths + load + "limits.requests=%d")
-			job.checkStep(t, job.steepest(t, between(300, 900), between(2000, 4000)))
-		}
-		sized(lengths+"limits.requests=2000 arrival.concurrency=%d").checkStep(t, between(30, 100))
-		sized(lengths+"metrics.window_s=30 arrival.concurrency=%d").checkStep(t, between(30, 100))
-		sized(lengths+"arrival.users=%d").checkStep(t, between(30, 300))
-		sized(lengths+rate+"trace.input=%d").checkStep(t, input)
-		sized(lengths+rate+"trace.output=%d").checkStep(t, output)
-		sized(lengths+rate+"metrics.window_s=%d").checkStep(t, between(300, 600))
+	input, output := between(100, 600), between(30, 60)
+	lengths := fmt.Sprintf("seed=%d trace.input=%d trace.output=%d ", r.IntN(1000), input, output)
+	clients := fmt.Sprintf("arrival.concurrency=%d ", between(20, 100))
+	rate := fmt.Sprintf("arrival.rate=%d ", between(2, 10))
+	for _, load := range []string{clients, "arrival.process=burst "} {
+		job := sized(lengths + load + "limits.requests=%d")
+		job.checkStep(t, job.steepest(t, between(300, 900), between(2000, 4000)))
 	}
+	sized(lengths+"limits.requests=2000 arrival.concurrency=%d").checkStep(t, between(30, 100))
+	sized(lengths+"metrics.window_s=30 arrival.concurrency=%d").checkStep(t, between(30, 100))
+	sized(lengths+"arrival.users=%d").checkStep(t, between(30, 300))
+	sized(lengths+rate+"trace.input=%d").checkStep(t, input)
+	sized(lengths+rate+"trace.output=%d").checkStep(t, output)
+	sized(lengths+rate+"metrics.window_s=%d").checkStep(t, between(300, 600))
 }

@@ -136,7 +136,7 @@ func (l *Load) String() string {
 func (l *Load) given() (parts []string) {
 	if l.Assumed != nil && l.IsJob() {
 		job := human.Join(", ", "a batch job of "+human.Counted(l.Tasks, "request"), l.asked())
-		if l.Concurrency != nil && *l.Concurrency > 1 {
+		if l.Assumed.ClientsStart != "" {
 			return []string{job + ", " + l.Assumed.String()}
 		}
 		return []string{job + ", assumed: " + l.Assumed.means()}

@@ -68,6 +68,17 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 	}
 }
 
+func TestAPolicyThatIsNotModelledIsNamedWithTheNearestRouter(t *testing.T) {
+	f, err := ParseFleet("vllm serve M & vllm-router --routing-logic prefixaware", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = `"prefixaware" is a policy that Reprise does not model (the nearest is cache_aware)`
+	if _, gap := f.Router.Translate(""); gap == nil || gap.Cause != want {
+		t.Errorf("%+v, want %s", gap, want)
+	}
+}
+
 func TestYAMLIsNoCommand(t *testing.T) {
 	for _, text := range []string{
 		"vllm serve M\n- --tensor-parallel-size=2",

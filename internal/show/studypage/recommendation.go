@@ -250,6 +250,9 @@ func addAttainment(t *page.Table, r *study.Recommendation) {
 		t.AddText("misses", describeMisses(r.Closest))
 	case r.Best != nil:
 		t.AddText("predicted", describePrediction(r.Best, &r.Target, ifRepeated(r)))
+		if r.MaxLoad != nil && r.Best.Expected != nil {
+			t.AddText("real servers", atCapacity(r.Best.Expected))
+		}
 	}
 	if r.Best != nil && c != nil && c.Replaced != nil {
 		replaced := sketch(c.Replaced)

@@ -64,9 +64,9 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	if onlyAnswer {
 		addGivenLoads(&t, s)
 	}
-	addRange(&t, s)
 	addSlowerKnees(&t, s)
 	addShifts(&t, loadShifts(s.DependsOn, s.Axes, s.Knees))
+	addRange(&t, s)
 	fleet, load := "first trial", "its load"
 	if onlyAnswer && hasOneFleet(s) {
 		fleet, load = "fleet", "load"
