@@ -16,6 +16,8 @@ func TestOnlyLongEarlyPromptsGetAHistory(t *testing.T) {
 	for i := range int32(10) {
 		o = append(o, first(70, 100-i))
 	}
+	o[:len(o)-1].guessHistories()
+	expect.Same(t, "with nine later sessions", o[1].Tokens, 0)
 	o.guessHistories()
 	expect.Same(t, "histories", []int32{o[0].Tokens, o[1].Tokens, o[2].Tokens, o[4].Tokens}, []int32{0, 470, 71, 0})
 }

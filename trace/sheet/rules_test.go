@@ -142,6 +142,7 @@ func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
 		return s
 	}
 	expect.Same(t, "starts, ends, few ends", []bool{logged(199, 0).areEnds(), logged(199, 1).areEnds(), logged(49, 1).areEnds()}, []bool{false, true, false})
+	expect.Same(t, "just enough ends", logged(50, 1).areEnds(), true)
 }
 
 func TestMeasuredTimesJoinTheRowsOfAnotherReader(t *testing.T) {
