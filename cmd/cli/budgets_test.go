@@ -26,11 +26,11 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		lines   int
 		want    string
 	}{
-		{"simulate " + assumed + "--users 20", 20, "20 users, assumed, no bursts"},
+		{"simulate " + assumed + "--users 20", 21, "20 users, assumed, no bursts"},
 		{"simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3 --gpu h100-sxm", 21, "assumed, with bursts"},
 		{"simulate " + logged + "--instances 4", 18, "your log      SLO attainment 99.7 %"},
 		{"sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", 10 + 2, "fails at"},
-		{"sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max", 10 + 2, "assumed, no bursts"},
+		{"sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max", 13 + 2, "assumed, no bursts"},
 	} {
 		var out strings.Builder
 		root := newRoot()

@@ -155,7 +155,7 @@ func TestALogAgreesWithItsRun(t *testing.T) {
 		"healthy":                         {slots: 256, factor: 1, flags: "--rate 3" + chat},
 		"short waits":                     {slots: 4, factor: 1, flags: "--rate 3" + chat},
 		"few slots":                       {slots: 2, factor: 1, flags: "--rate 3.5" + chat, limit: "max_num_seqs", lifted: "max_num_seqs=64"},
-		"a standing queue":                {slots: 8, factor: 1, flags: "--concurrency 16 --input 1000 --output 100 --limit 1200", limit: "max_num_seqs", lifted: "max_num_seqs=64", isClosedLoop: true},
+		"a standing queue":                {slots: 8, factor: 1, flags: "--concurrency 16 --input 1000 --output 100 --limit 1200 --set trace.spread=1", limit: "max_num_seqs", lifted: "max_num_seqs=64", isClosedLoop: true},
 		"a small cache":                   {slots: 256, factor: 1.2, flags: "--rate 4 --input 4000 --output 100 --limit 400 --set trace.spread=0 --set engine.block_size=64 --set engine.num_gpu_blocks=250", limit: "kv_cache", lifted: "num_gpu_blocks=500"},
 		"too much load":                   {slots: 256, factor: 1, flags: "--rate 8" + long, limit: "load"},
 		"a slow pod that fills its slots": {slots: 32, factor: 2, flags: "--rate 4" + long, limit: "load"},

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 // addGivenLoads says whether each load that was named beside a search meets the target.
@@ -54,19 +53,15 @@ func addRange(t *page.Table, s *study.Sweep) {
 	if highest == nil {
 		return
 	}
-	text := atCapacity(highest.Expected) + " at " + loadOfSeries(s, highest.Labels, *highest.Load)
+	text := "may be slower" // a rate that is near an overload has no ranges
+	if ranges := page.Ranges(highest.Expected); ranges != "" {
+		text = "may have " + ranges
+	}
+	text += " at " + loadOfSeries(s, highest.Labels, *highest.Load)
 	if s.SlowerFactor == 0 {
 		text += "; --model-error 25% shows their limit"
 	}
 	t.AddText("real servers", text)
-}
-
-// atCapacity says what real servers may do at a highest load. A rate is then too near an overload to have ranges.
-func atCapacity(e *metrics.Expected) string {
-	if ranges := page.Ranges(e); ranges != "" {
-		return "may have " + ranges
-	}
-	return "may be too slow to keep up"
 }
 
 // addSlowerKnees says up to which loads the series meet the target if their passes are slower.

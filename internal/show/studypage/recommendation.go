@@ -250,8 +250,8 @@ func addAttainment(t *page.Table, r *study.Recommendation) {
 		t.AddText("misses", describeMisses(r.Closest))
 	case r.Best != nil:
 		t.AddText("predicted", describePrediction(r.Best, &r.Target, ifRepeated(r)))
-		if r.MaxLoad != nil && r.Best.Expected != nil {
-			t.AddText("real servers", atCapacity(r.Best.Expected))
+		if ranges := page.Ranges(cmp.Or(r.Best.Expected, &metrics.Expected{})); r.MaxLoad != nil && ranges != "" {
+			t.AddText("real servers", "may have "+ranges)
 		}
 	}
 	if r.Best != nil && c != nil && c.Replaced != nil {
