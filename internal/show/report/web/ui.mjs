@@ -303,6 +303,7 @@ await step('an address that lacks an input asks for it', async () => {
 await step('a batch has a duration and a cost', async () => {
   await visit(SMALL + '&b.gpu=4090&b.tp=1&b.price=0.4&b.context=8K')
   await field('axis').selectOption('batch')
+  assert(await field('spread').locator('option').first().textContent() === 'all equal')
   await change(() => field('count').fill('1,500'))
   const { points: [{ job }] } = await runCopied('#commands')
   await says('#result-a', new RegExp(`Duration.*\\$${job.usd.toPrecision(3)} in all`, 's'))

@@ -107,8 +107,7 @@ function showFields() {
     part.hidden = !part.dataset.when?.split(' ').includes(kind)
     for (const one of fieldsOf(part)) one.disabled = part.hidden
   }
-  const spreads = /** @type {HTMLSelectElement} */ (field('spread'))
-  spreads.options[0].text = kind === 'batch' ? 'all equal' : 'wide (1)'
+  all('option', field('spread'))[0].textContent = kind === 'batch' ? 'all equal' : 'wide (1)' // the default
   for (const unit of all('.unit i')) unit.hidden = /[^\d\s.,kKM]/.test(/** @type {Field} */ (unit.previousSibling).value) // it has its own
   const takesModel = cards.some(card => !card.disabled && (!isDescribed(card) || field(card.name + '.rename').checked))
   field('model').disabled = !takesModel || field('config').value !== ''
