@@ -14,7 +14,7 @@ import (
 )
 
 // withSize lets a refusal lead to the size of the model.
-func (c *Config) withSize(err error) error {
+func (c *Config) withSize(err error) *footprint.Refusal {
 	return &footprint.Refusal{Cause: err, Question: footprint.Question{
 		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.serverText.gpus,
 	}}
@@ -45,7 +45,9 @@ func (c *Config) sizeOtherEngine(err error, s *Sources) error {
 	c.Latency.ModelName = cmp.Or(other.Model, c.Latency.ModelName)
 	c.Engine.MaxModelLen = cmp.Or(other.Context, c.Engine.MaxModelLen)
 	c.applyArguments(s)
-	return c.withSize(err)
+	refusal := c.withSize(err)
+	refusal.CacheTypes = other.CacheTypes
+	return refusal
 }
 
 // sizeGaps applies [Config.withSize] if the GPU or the model is among the settings that cannot be read.

@@ -16,20 +16,14 @@ func (c *Config) implyLayout() error {
 	if count < 2 || c.mentionsLayout() || c.serverText.command != nil || c.serverText.fleet != nil {
 		return nil
 	}
-	widest := 1
-	var starting []int
+	var sizes []int
 	for tp := 1; tp <= count; tp++ {
-		if isPowerOfTwo := tp&(tp-1) == 0; count%tp != 0 && !isPowerOfTwo {
-			continue
-		}
-		divides, starts := c.tryLayout(tunable.TensorParallel, tp)
-		if divides {
-			widest = tp
-		}
-		if starts {
-			starting = append(starting, tp)
+		if isPowerOfTwo := tp&(tp-1) == 0; count%tp == 0 || isPowerOfTwo {
+			sizes = append(sizes, tp)
 		}
 	}
+	starting, refused := c.trySizes(tunable.TensorParallel, sizes)
+	widest := slices.Max(slices.Concat([]int{1}, starting, refused))
 	if isOnlyChoice := slices.Contains(starting, count) && starting[0] > 1; !isOnlyChoice {
 		if offers := c.layoutOffers(starting, widest); offers != nil {
 			return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: count, Offers: offers})
@@ -44,7 +38,7 @@ func (c *Config) implyLayout() error {
 func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer) {
 	count := c.serverText.gpus
 	if starting == nil {
-		if _, starts := c.tryLayout(tunable.PipelineParallel, count); starts && widest < count {
+		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{count}); stages != nil && widest < count {
 			return []deploy.Offer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", count), Purpose: "for a pipeline stage on each"}}
 		}
 		return nil
@@ -55,18 +49,19 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer
 	return offers
 }
 
-// tryLayout reports whether the model can be divided by a parallel size, and whether its server then starts.
-func (c *Config) tryLayout(key string, size int) (divides, starts bool) {
-	probe := (&Base{c}).copy().c
-	probe.reading.SetBy("--gpu", fmt.Sprint(key, "=", size))
-	err := probe.Resolve()
-	if err != nil && !lacksMemory(err) {
-		return false, false
+// trySizes returns the values of a parallel size with which the server starts, and the others that divide the model.
+func (c *Config) trySizes(key string, sizes []int) (starting, refused []int) {
+	search := deploy.LayoutSearch[int]{
+		Excused: []deploy.Kind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
+		Resolve: func(size int) (*deploy.Deployment, error) {
+			probe := (&Base{c}).copy().c
+			probe.reading.SetBy("--gpu", fmt.Sprint(key, "=", size))
+			if err := probe.Resolve(); err != nil {
+				return nil, err
+			}
+			return &probe.derivations[""].Deployment, nil
+		},
 	}
-	refusals := probe.derivations[""].Refusals()
-	has := func(kind deploy.Kind) bool {
-		return slices.ContainsFunc(refusals, func(r deploy.Refusal) bool { return r.Kind == kind })
-	}
-	// Refusals of other kinds hold for every layout.
-	return true, err == nil && !has(deploy.BadShard) && !has(deploy.NoMemory) && !has(deploy.BadCombination)
+	starting = slices.Collect(search.Starting(sizes))
+	return starting, search.Refused
 }

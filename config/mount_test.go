@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 const (
@@ -45,10 +46,11 @@ func checkpointOf(t *testing.T, s config.Sources) string {
 	return fmt.Sprint(m.Hidden, m.Depth(), m.Weights)
 }
 
-func TestAServerIsTheSameWhateverItsMountPointIsCalled(t *testing.T) {
+func TestEveryWayToMountGivesTheSameCheckpoint(t *testing.T) {
 	for _, c := range []struct{ source, target, below, want string }{
 		{source: "srv/Qwen3-8B-FP8", target: "/models/Qwen3-8B", want: "qwen3-8b-fp8"},
-		{source: "srv/Qwen3-8B", target: "/models/Qwen3-8B-FP8", want: "qwen3-8b"},
+		{source: "srv/Qwen3-8B", target: "/models/Qwen3-8B-FP8", want: "qwen3-8b-fp8"},
+		{source: "data/Qwen3-8B/awq/v1", target: "/models/Qwen3-8B", want: "qwen3-8b-awq"},
 		{source: "srv/Qwen3-8B", target: "/model", want: "qwen3-8b"},
 		{source: "srv/Qwen3-8B-FP8", target: "/model", below: "/snapshots/main", want: "qwen3-8b-fp8"},
 		{source: "home/quantum/disk1", target: "/models/Qwen3-8B", want: "qwen3-8b"},
@@ -88,20 +90,15 @@ func TestAMountPointHidesNoDifference(t *testing.T) {
 		return "docker run -d -v " + source + ":/model vllm/vllm-openai --model /model --served-model-name qwen3-8b\n"
 	}
 	load(t, serving(t, "", line("/a/Qwen3-8B")+line("/b/Qwen3-8B")))
-	for text, want := range map[string]string{
-		line("/a/Qwen3-8B") + line("/a/Qwen3-8B-FP8"): "two servers that differ",
-		line("/a/tuned-fp8"):                          "/a/tuned-fp8",
-	} {
-		_, err := config.Load(serving(t, "", text))
-		expect.Says(t, text, err, want)
-	}
+	_, err := config.Load(serving(t, "", line("/a/Qwen3-8B")+line("/a/Qwen3-8B-FP8")))
+	expect.Says(t, "another format", err, "two servers that differ")
+	expect.Same(t, "a format beside a served name", load(t, serving(t, "", line("/a/tuned-awq"))).Latency.Weights, "int4")
 }
 
-func TestAMountPointHidesNoFormatOfAPathThatIsRefused(t *testing.T) {
-	for _, source := range []string{"/srv/Qwen3-8B-AWQ/v2", "/srv/Qwen3-8B/awq/v1"} {
-		for _, text := range []string{"vllm serve " + source, "docker run -v " + source + ":/m/Qwen3-8B vllm/vllm-openai --model /m/Qwen3-8B"} {
-			_, err := config.Load(serving(t, t.TempDir(), text))
-			expect.Says(t, text, fmt.Sprint(err), source)
-		}
-	}
+func TestACautionNamesBothModelsOfAMountUnlessTheUserNamesOne(t *testing.T) {
+	s := serving(t, "", "docker run -v /srv/Qwen3-14B:/models/Qwen3-8B vllm/vllm-openai --model /models/Qwen3-8B")
+	cautions := func() string { return fmt.Sprint(load(t, s).Plan().Findings.Of(metrics.Caution)) }
+	expect.Says(t, "the caution", cautions(), "/srv/Qwen3-14B is not on this machine, and is mounted as /models/Qwen3-8B, so the run takes qwen3-8b")
+	s.Set = append(s.Set, "latency.model_name=qwen3-14b")
+	expect.Same(t, "with a model", strings.Contains(cautions(), "mounted"), false)
 }

@@ -51,8 +51,11 @@ func agrees(command *servercmd.Command, hint servercmd.Hint, spelling string) bo
 	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), spelling) && (hint == served || arch.MayHold(served.Name, spelling))
 }
 
-// inferModel gives a translation the model that another flag than the command's path names.
+// inferModel gives a translation the model that another flag than the command's path names, and notes what a mount adds.
 func (r *fleetReader) inferModel(command *servercmd.Command, t *servercmd.Translation) {
+	if doubt := command.MountDoubt(); doubt != "" && !r.overridden(tunable.Model) {
+		r.note(tunable.Model, "%s: %s.", doubt, correctModel)
+	}
 	name, flag := r.c.modelOf(command)
 	if flag == "" || r.overridden(tunable.Model) {
 		return

@@ -12,8 +12,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
@@ -67,8 +70,28 @@ func failureOf(err error, code int) study.Failure {
 	}
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		f.Shortage = shortageOf(short)
+		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
+			f.Shortage.Layout = smallest.Layout(fleet.base)
+		}
 	}
 	return f
+}
+
+// fleetShortage is a lack of memory in the fleet of a configuration.
+type fleetShortage struct {
+	error
+	base *config.Base
+}
+
+func (e *fleetShortage) Unwrap() error { return e.error }
+
+// withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
+func withLayout(err error, base *config.Base, grid sweep.Grid) error {
+	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
+	if variesFleet || !errors.As(err, new(*capacity.Shortage)) {
+		return err
+	}
+	return &fleetShortage{err, base}
 }
 
 // withSize adds a line with the size of the model to an error, if [sizeIn] finds one.

@@ -87,7 +87,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 		remarkOnFindings(cmd, slices.Concat(r.Findings.Of(metrics.Void), r.Findings.Of(metrics.Caution)))
 	}
 	if err == nil && !smallest.Fits(r) {
-		return &failure{regressed, errors.New("the model does not start on these GPUs")}
+		return &failure{regressed, errors.New("the server does not start on these GPUs")}
 	}
 	return fail(err)
 }

@@ -139,7 +139,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	lab, folder, err := f.lab(cmd, sweep.SweepFiles, append(variedGPUs(grid), base.Written().Latency.GPU))
 	if err == nil {
-		err = lab.Prepare(base, grid)
+		err = withLayout(lab.Prepare(base, grid), base, grid)
 	}
 	if err == nil {
 		err = f.begin(cmd, lab, folder, &abort)

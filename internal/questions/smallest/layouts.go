@@ -3,7 +3,6 @@ package smallest
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sort"
@@ -15,52 +14,82 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
-	"github.com/reprise-sim/reprise/latency/capacity"
 )
+
+// layout holds the parallel sizes by their keys, and max_num_seqs if that was lowered.
+type layout = map[string]int
+
+// asGiven is the only layout of a configuration whose parallel sizes stay.
+var asGiven = []layout{{}}
 
 // server is an attempt to start a model in one layout.
 type server struct {
 	study.Instance
 	base  *config.Base
 	point config.Point
-	pool  *run.Pool   // nil if it does not start
-	kind  deploy.Kind // of the reason for that
+	pool  *run.Pool // nil if it does not start
 }
 
-// fewest returns the first layout that starts, or else a server with a reason. weights is the size of the whole
-// model. The error is that of a configuration which is invalid in any layout.
-func fewest(b *config.Base, weights float64, owned int) (failed server, err error) {
-	for _, layout := range layouts(b, weights, owned) {
-		s, refused := start(b, layout)
-		switch {
-		case errors.As(refused, new(*invalid.Layout)):
-			err = cmp.Or(err, refused)
-			continue
-		case refused != nil:
-			return s, refused
-		case s.kind == deploy.NoMemory:
-			s = s.withFewerSequences(layout)
+// searchOf returns the search for the layouts that hold a configuration's max_model_len. It lowers the default of
+// max_num_seqs if a server then starts, as the search for a fleet does.
+func searchOf(b *config.Base) *deploy.LayoutSearch[layout] {
+	search := &deploy.LayoutSearch[layout]{Context: *b.Written().Engine.MaxModelLen}
+	search.Resolve = func(l layout) (*deploy.Deployment, error) {
+		s, err := resolve(b, l)
+		if err != nil {
+			return nil, err
 		}
-		if s.pool != nil || s.kind == deploy.NoKernel {
-			return s, nil
+		return &s.pool.Deployment, nil
+	}
+	search.Mend = func(l layout) (layout, bool) {
+		lowered := maps.Clone(l)
+		start := func(sequences, _ int) *run.Pool {
+			lowered[tunable.Sequences] = sequences
+			if sequences == 0 || !starts(search, lowered) {
+				return nil
+			}
+			s, _ := resolve(b, lowered)
+			return s.pool
 		}
-		failed = s
+		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.Sequences)}.Limits()
+		lowered[tunable.Sequences] = sequences
+		return lowered, ok
 	}
-	if failed.Reason != "" {
-		return failed, nil
-	}
-	return failed, err
+	return search
 }
 
-// layouts lists the keys of the layouts to try, from the fewest GPUs up. Their numbers are the powers of two, and
-// the number that the user has. Each is tried with tensor parallelism in a node, then with expert parallelism, and
-// then with more pipeline stages. The parallel sizes that the user has given stay.
-func layouts(b *config.Base, weights float64, owned int) (list []map[string]int) {
+func starts(search *deploy.LayoutSearch[layout], l layout) bool {
+	refusal, err := search.Obstacle(l)
+	return refusal == nil && err == nil
+}
+
+// first returns the server in the first of some layouts that starts, or else one with a reason. The error is that of
+// a configuration which is invalid in any of them.
+func first(b *config.Base, layouts []layout) (server, error) {
+	search := searchOf(b)
+	for l := range search.Starting(layouts) {
+		return resolve(b, l)
+	}
+	if i := slices.IndexFunc(search.Errors, func(err error) bool { return !isOfLayout(err) }); i >= 0 {
+		return server{}, search.Errors[i]
+	}
+	if search.Refused == nil && search.Errors != nil {
+		return server{}, search.Errors[0]
+	}
+	return server{Instance: study.Instance{Reason: search.Reason}}, nil
+}
+
+func isOfLayout(err error) bool { return errors.As(err, new(*invalid.Layout)) }
+
+// layouts lists the layouts to try, from the fewest GPUs up. Their numbers are the powers of two, and the number that
+// the user has. Each is tried with tensor parallelism in a node, then with expert parallelism, and then with more
+// pipeline stages. The user's other parallel sizes stay. weights is the size of the whole model.
+func layouts(b *config.Base, weights float64, owned int) (list []layout) {
 	const most, node = 128, 8
 	l := &b.Written().Latency
 	gpu, unknown := b.Loader().GPU(l.GPU)
-	if unknown != nil || b.Fixes(tunable.TensorParallel) {
-		return []map[string]int{{}}
+	if unknown != nil {
+		return asGiven
 	}
 	model, _ := b.Loader().Model(l.ModelName) // its size is known
 	onlyTP := b.Written().Engine.DPSize > 1 || b.Fixes(tunable.PipelineParallel)
@@ -68,7 +97,7 @@ func layouts(b *config.Base, weights float64, owned int) (list []map[string]int)
 	for gpus := 1; gpus <= most; gpus++ {
 		isUsual := gpus&(gpus-1) == 0 || gpus == owned
 		if isUsual && onlyTP {
-			list = append(list, map[string]int{tunable.TensorParallel: gpus})
+			list = append(list, layout{tunable.TensorParallel: gpus})
 		}
 		isHopeless := weights > float64(gpus)*gpu.Memory && l.Experts == nil && gpus < most // experts may stay in host memory
 		if !isUsual || onlyTP || isHopeless {
@@ -78,73 +107,44 @@ func layouts(b *config.Base, weights float64, owned int) (list []map[string]int)
 			if gpus%tp != 0 {
 				continue
 			}
-			list = append(list, map[string]int{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp})
+			list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp})
 			if triesEP && tp > 1 {
-				list = append(list, map[string]int{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp, tunable.ExpertParallel: tp})
+				list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp, tunable.ExpertParallel: tp})
 			}
 		}
 	}
 	return list
 }
 
-// start resolves a configuration with some more keys. It is no error if the server would not start.
-func start(b *config.Base, settings map[string]int) (server, error) {
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		b = with(b, key, settings[key])
-	}
-	refuse := func(kind deploy.Kind, reason string) (server, error) {
-		return server{Instance: study.Instance{Reason: reason}, base: b, kind: kind}, nil
+// resolve applies a layout to a configuration.
+func resolve(b *config.Base, l layout) (server, error) {
+	for _, key := range slices.Sorted(maps.Keys(l)) {
+		b = with(b, key, l[key])
 	}
 	point, err := b.Resolve()
-	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
-		return refuse(deploy.NoMemory, short.Text)
-	}
 	if err != nil {
 		return server{}, err
 	}
 	pool := &point.Plan().Pools[0]
-	switch refusals := pool.Refusals(); {
-	case refusals != nil && refusals[0].Kind == deploy.BeyondContext:
+	if refusals := pool.Refusals(); refusals != nil && refusals[0].Kind == deploy.BeyondContext {
 		return server{}, errors.New(refusals[0].Text)
-	case refusals != nil:
-		return refuse(refusals[0].Kind, refusals[0].Text)
-	case !pool.UnderVLLM() && pool.Longest() < pool.LongestRequest(): // only vLLM checks that as it starts
-		return refuse(deploy.NoMemory, fmt.Sprintf("the KV cache holds only %d tokens", pool.Longest()))
 	}
-	instance := study.Instance{GPUs: int(pool.GPUs()), Layout: pool.Layout().String(), Settings: settings}
+	instance := study.Instance{GPUs: int(pool.GPUs()), Layout: pool.Layout().String(), Settings: l}
 	return server{Instance: instance, base: b, point: point, pool: pool}, nil
-}
-
-// withFewerSequences lowers the default of max_num_seqs if the server then starts, as the search for a fleet does.
-func (s server) withFewerSequences(layout map[string]int) server {
-	lowered := func(sequences int) server {
-		if sequences == 0 {
-			return s
-		}
-		settings := maps.Clone(layout)
-		settings[tunable.Sequences] = sequences
-		next, _ := start(s.base, settings) // with an error it has no pool
-		return next
-	}
-	repair := sweep.Repair{
-		Start:          func(sequences, _ int) *run.Pool { return lowered(sequences).pool },
-		FixedSequences: s.base.Mentions(tunable.Sequences),
-	}
-	sequences, _, _ := repair.Limits()
-	return lowered(sequences)
 }
 
 // longestContext returns the model's whole context if the server starts with it, and otherwise the most steps of
 // [deploy.ContextStep] tokens with which it does.
 func (s *server) longestContext() int {
-	fails := func(context int) bool {
-		longer, _ := start(s.base, map[string]int{tunable.Context: context})
-		return longer.pool == nil
-	}
+	return s.longestWhere(func(context int) bool { return starts(searchOf(with(s.base, tunable.Context, context)), nil) })
+}
+
+// longestWhere is [server.longestContext] for another test of a context, which the server's own must pass.
+func (s *server) longestWhere(fits func(context int) bool) int {
 	whole := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
-	if !fails(whole) {
+	if fits(whole) {
 		return whole
 	}
-	steps := sort.Search(whole/deploy.ContextStep, func(i int) bool { return fails((i + 1) * deploy.ContextStep) })
+	steps := sort.Search(whole/deploy.ContextStep, func(i int) bool { return !fits((i + 1) * deploy.ContextStep) })
 	return max(steps*deploy.ContextStep, s.pool.LongestRequest())
 }

@@ -1,7 +1,7 @@
 // Package smallest answers what it takes to run a model at all, when no traffic, load or SLO is given.
 //
-// For each GPU type it finds the fewest GPUs on which the server starts. Every candidate is resolved as the
-// configuration of a simulation, so the package has no rules of its own on memory or speed.
+// For each GPU type it judges the user's layout, or finds the fewest GPUs on which the server starts. Every candidate
+// is resolved as the configuration of a simulation, so the package has no rules of its own on memory or speed.
 package smallest
 
 import (
@@ -9,11 +9,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -44,6 +47,9 @@ func SizeOf(b *config.Base) footprint.Question {
 
 // Find returns a recommendation without a fleet. owned is the number of GPUs that the user has, or 0.
 func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study.Recommendation, error) {
+	if hasServersLayout(b) {
+		b = withServersContext(b)
+	}
 	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeOf(b).Size(), Findings: metrics.Findings{}}
 	r.Search.MaxGPUs = owned
 	b = b.Without("cluster", "metrics")
@@ -55,15 +61,28 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 		return nil, cmp.Or(err, errors.New("--model: not set: want a language model"))
 	}
 	b = withOneRequest(b, r.Size.Context)
-	if b.Written().Engine.MaxModelLen == nil {
-		b = with(b, tunable.Context, r.Size.Context)
-	}
 	for _, gpu := range gpus {
-		if err := addGPU(ctx, r, with(b, tunable.GPU, strconv.Quote(gpu))); err != nil {
+		if err := addGPU(ctx, r, with(b, tunable.GPU, strconv.Quote(gpu)), len(gpus) == 1); err != nil {
 			return nil, err
 		}
 	}
 	return r, nil
+}
+
+// Layout returns the smallest layout that starts on the GPU of a configuration, whatever its traffic and its
+// tensor parallelism, or nil. Sizes that stay at their default of 1 are not among its settings.
+func Layout(b *config.Base) *study.Instance {
+	size := SizeOf(b).Size()
+	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
+		return nil
+	}
+	b = withOneRequest(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), size.Context)
+	s, _ := first(b, layouts(b, size.Weights, 0)) // with an error it has no pool
+	if s.pool == nil {
+		return nil
+	}
+	maps.DeleteFunc(s.Settings, func(key string, n int) bool { return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key) })
+	return &s.Instance
 }
 
 // with returns a configuration with a valid value for a key.
@@ -72,47 +91,91 @@ func with(b *config.Base, key string, value any) *config.Base {
 	return next
 }
 
-// withOneRequest adds the traffic of a single short request that fits a context.
+// withOneRequest adds the traffic of a single short request that fits a context, and that context unless one is stated.
 func withOneRequest(b *config.Base, context int) *config.Base {
+	if b.Written().Engine.MaxModelLen == nil {
+		b = with(b, tunable.Context, context)
+	}
 	half := max(1, context/2)
 	b = with(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(prompt, half), min(answer, half)))
 	return with(with(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
 }
 
-// addGPU adds the row of a configuration's GPU type.
-func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base) error {
-	own, err := fewest(b, r.Size.Weights, r.Search.MaxGPUs)
+// addGPU adds the row of a configuration's GPU type. If that is the only type, the user has at least one such GPU.
+func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnlyType bool) (err error) {
+	owned := r.Search.MaxGPUs
+	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // the first layout reports an unknown one
+	isGiven := b.Fixes(tunable.TensorParallel) || hasServersLayout(b)
+	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Quantized: map[string]study.Instance{}}
+	if hasServersLayout(b) {
+		row.Refused, err = refusedLayout(b, owned)
+		if err != nil {
+			return err
+		}
+	}
+	if row.Refused != nil {
+		r.Findings.Add("would_not_start", "Your server would not start on %s: %s.", gpu.Name, row.Refused.Reason)
+	}
+	row.Given = isGiven && row.Refused == nil
+	fewest := func(b *config.Base, weights float64) (server, error) {
+		if row.Given {
+			return first(b, asGiven)
+		}
+		return first(b, layouts(b, weights, owned))
+	}
+	own, err := fewest(b, r.Size.Weights)
 	if err != nil {
 		return err
 	}
-	if owned := r.Search.MaxGPUs; b.Fixes(tunable.TensorParallel) && owned > 0 && own.GPUs > owned {
+	if row.Given && owned > 0 && own.GPUs > owned {
 		return invalid.At("--tp", "the layout %s takes %d GPUs: want at most your %d", own.Layout, own.GPUs, owned)
 	}
-	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // fewest has checked it
-	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Instance: own.Instance, Quantized: map[string]study.Instance{}}
 	for format, weights := range r.Size.Quantized {
-		quantized, err := fewest(with(b, tunable.Weights, format), weights, r.Search.MaxGPUs)
+		quantized, err := fewest(with(b, tunable.Weights, format), weights)
 		if err != nil {
 			quantized.Reason = err.Error()
 		}
 		row.Quantized[format] = quantized.Instance
 	}
+	row.Instance = own.Instance
 	if own.pool == nil {
 		r.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, own.Reason)
 	} else {
-		summary, err := own.simulate(ctx)
-		if err != nil {
+		r.Findings.Join(own.point.Plan().Findings...)
+		if err := own.describe(ctx, &row.Server, &r.Findings, gpu.Name); err != nil {
 			return err
 		}
-		if summary.Latencies.TPOT.Mean > 0 {
-			row.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
-		}
-		row.Tight = summary.Findings.Has("tight_memory")
-		row.LongestContext = own.longestContext()
-		r.Findings.Join(own.point.Plan().Findings...)
-		r.Findings.Join(doubts(summary, gpu.Name)...)
+	}
+
+	within := func(list []layout, least, most int) []layout {
+		return lists.Where(list, func(l layout) bool { return sizesIn(b, l).GPUs() >= least && sizesIn(b, l).GPUs() <= most })
+	}
+	open := layouts(b, r.Size.Weights, owned)
+	switch {
+	case isGiven:
+		addRemedies(&row, b, within(asGiven, 1, cmp.Or(owned, math.MaxInt)))
+	case owned > 0 || isOnlyType:
+		addRemedies(&row, b, within(open, 1, max(owned, 1)))
+	}
+	if all, _ := first(b, within(open, owned, owned)); all.GPUs > own.GPUs { // with an error it has no GPUs
+		row.AllGPUs = &study.Server{}
+		err = all.describe(ctx, row.AllGPUs, &r.Findings, fmt.Sprint(owned, " × ", gpu.Name))
 	}
 	r.Smallest = append(r.Smallest, row)
+	return err
+}
+
+// describe fills in the figures of a server that starts, and adds the doubts about them under a label.
+func (s *server) describe(ctx context.Context, figures *study.Server, found *metrics.Findings, label string) error {
+	summary, err := s.simulate(ctx)
+	if err != nil {
+		return err
+	}
+	*figures = study.Server{Instance: s.Instance, LongestContext: s.longestContext(), Tight: summary.Findings.Has("tight_memory")}
+	if summary.Latencies.TPOT.Mean > 0 {
+		figures.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
+	}
+	found.Join(doubts(summary, label)...)
 	return nil
 }
 

@@ -39,6 +39,8 @@ type Shortage struct {
 	Needs  float64        `json:"needs"`  // with the smallest KV cache
 	Excess float64        `json:"excess"` // above the usable memory
 	Fits   []Fit          `json:"fits"`
+	// Layout is the smallest that also holds the context. Only a sweep of one fleet looks for it.
+	Layout *Instance `json:"layout,omitempty"`
 }
 
 // Fit is a setting that alone makes a model fit.

@@ -10,6 +10,8 @@ type ModelSize struct {
 	Cache     float64            `json:"kv_cache"` // of one request with Context tokens
 
 	GGUF string `json:"gguf,omitempty"` // the quantization of a GGUF checkpoint, such as Q4_K_M
+	// CacheType says what Cache was counted in, such as q8_0, if the command of llama.cpp or Ollama names a type.
+	CacheType string `json:"kv_cache_type,omitempty"`
 	// Speeds holds the output tokens per second of one request to that checkpoint, by the name of the GPU.
 	Speeds map[string]float64 `json:"tokens_per_s,omitempty"`
 
@@ -21,15 +23,31 @@ type Smallest struct {
 	GPU    string  `json:"gpu"`
 	Memory float64 `json:"memory"` // bytes of one GPU
 
+	Server
+	// Given reports that the layout is the user's, and was not searched for.
+	Given bool `json:"given_layout,omitempty"`
+	// Quantized has the formats of [ModelSize].Quantized.
+	Quantized map[string]Instance `json:"quantized,omitempty"`
+
+	// Refused is the layout of the user's command or deployment, with the reason why it does not start as it stands.
+	Refused *Instance `json:"refused_layout,omitempty"`
+	// AllGPUs uses all the GPUs that the user has, if Server takes fewer.
+	AllGPUs *Server `json:"all_gpus,omitempty"`
+	// If the user's GPUs hold the weights but not the context, Shorter has the longest context that they do hold.
+	// FP8Cache then holds the asked context with a KV cache in FP8, or has a Reason. It is nil if the cache is in FP8.
+	Shorter  *Server `json:"shorter_context,omitempty"`
+	FP8Cache *Server `json:"fp8_kv_cache,omitempty"`
+}
+
+// Server is an instance with its figures.
+type Server struct {
 	Instance
 	LongestContext int     `json:"longest_context,omitempty"`
 	TokensPerS     float64 `json:"tokens_per_s,omitempty"` // of output, for a single user
 	Tight          bool    `json:"tight_memory,omitempty"` // the error of the estimate matters to its KV cache
-	// Quantized has the formats of [ModelSize].Quantized.
-	Quantized map[string]Instance `json:"quantized,omitempty"`
 }
 
-// Instance is the smallest layout with which a server starts. If there is none, only Reason is set.
+// Instance is a layout with which a server starts. If there is none, only Reason is set.
 type Instance struct {
 	GPUs     int            `json:"gpus,omitempty"`
 	Layout   string         `json:"layout,omitempty"`

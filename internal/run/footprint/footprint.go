@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/work"
 )
 
 // usualContext is the length of a request, unless the user states a context or the model's is shorter.
@@ -33,6 +34,8 @@ type Question struct {
 	Loader  *predict.Loader
 	Latency latency.Settings // only the model and its number formats count
 	Context *int             // nil unless the user has stated one
+	// CacheTypes are llama.cpp's types of the keys and the values in the KV cache, or "" for the default.
+	CacheTypes [2]string
 
 	// The user's GPU types, and how many there are of each (0 means 1), serve only for the speed of a GGUF checkpoint.
 	GPUs  []string
@@ -62,17 +65,22 @@ func (q Question) Size() *study.ModelSize {
 	return size
 }
 
-func (q Question) ofCheckpoint() *study.ModelSize {
+// whole returns the model on one GPU.
+func (q Question) whole() (*work.Deployment, error) {
 	l := &q.Latency
-	whole, err := q.Loader.Deployment(latency.Settings{
+	return q.Loader.Deployment(latency.Settings{
 		ModelName: l.ModelName, Weights: l.Weights, KVCache: l.KVCache, StateCache: l.StateCache,
 		CheckpointBytes: l.CheckpointBytes, Positions: l.Positions, TextOnly: l.TextOnly,
 	}, oneGPU)
+}
+
+func (q Question) ofCheckpoint() *study.ModelSize {
+	whole, err := q.whole()
 	if err != nil {
 		return nil
 	}
 	size := &study.ModelSize{
-		Model: checkpoint.Title(l.ModelName, whole.Model), Weights: capacity.Weights(whole), Quantized: map[string]float64{},
+		Model: checkpoint.Title(q.Latency.ModelName, whole.Model), Weights: capacity.Weights(whole), Quantized: map[string]float64{},
 		Context: min(usualContext, cmp.Or(whole.Model.Positions, usualContext)),
 	}
 	if q.Context != nil && *q.Context > 0 {
@@ -102,7 +110,8 @@ func describe(s *study.ModelSize) string {
 	if smaller != nil {
 		text += " (" + strings.Join(smaller, ", ") + ")"
 	}
-	text += fmt.Sprintf(", and needs %s of KV cache for a request of %s", human.GB(s.Cache), human.Counted(s.Context, "token"))
+	cache := human.Join(" in ", human.GB(s.Cache)+" of KV cache", s.CacheType)
+	text += fmt.Sprintf(", and needs %s for a request of %s", cache, human.Counted(s.Context, "token"))
 	if speeds != nil {
 		text += "; with all layers in GPU memory, one short request gets about " + strings.Join(speeds, " and ")
 	}

@@ -76,11 +76,49 @@ func TestAGGUFHasASpeedOnlyWhereItFitsNVIDIAsGPUs(t *testing.T) {
 }
 
 func TestADoubtfulNameGetsNoSize(t *testing.T) {
-	for _, name := range []string{"deepseek-r1:latest", "deepseek-r1:14b", "qwen3:latest", "model.gguf", "Qwen3-Embedding-8B-Q8_0.gguf", "qwen3-8b-F32.gguf", "GLM-5-TQ1_0.gguf", ""} {
+	for _, name := range []string{
+		"deepseek-r1:latest", "deepseek-r1:14b", "qwen3:latest", "qwen3-coder:latest", "qwen3-coder-Q4_K_M.gguf", "DeepSeek-V4-Flash-Q8_0.gguf",
+		"model.gguf", "Qwen3-Embedding-8B-Q8_0.gguf", "qwen3-8b-F32.gguf", "GLM-5-TQ1_0.gguf", "",
+	} {
 		if size := of(name).Size(); size != nil {
 			t.Errorf("%s: %s", name, size.Text)
 		}
 	}
+}
+
+// The sizes are from llmfit's pull request 1059, llama.cpp's issues 15117 and 22319, and Ollama's library.
+func TestAGGUFHasItsPublishedSize(t *testing.T) {
+	for name, gb := range map[string]float64{
+		"unsloth/gpt-oss-120b-GGUF:Q8_0": 63.4, "unsloth/gpt-oss-120b-GGUF:F16": 63.4, "unsloth/gpt-oss-120b-GGUF:Q2_K": 63.4,
+		"gpt-oss-120b-MXFP4_MOE.gguf": 63.4, "DeepSeek-V4-Flash-Q2_K.gguf": 107, "qwen3-coder:30b": 18, "mistral-nemo:latest": 7.1,
+	} {
+		if size := of(name).Size(); size == nil || math.Abs(size.Weights/1e9/gb-1) > 0.06 {
+			t.Errorf("%s: %+v, want %v GB", name, size, gb)
+		}
+	}
+}
+
+func TestTheCacheOfAGGUFHasItsTypes(t *testing.T) {
+	const keys = 8192 * 36 * 8 * 128 // tokens, layers, heads, their width
+	for _, c := range []struct {
+		types [2]string
+		bytes float64 // of 32 keys and 32 values
+		words string
+	}{
+		{bytes: 64 + 64, words: "of KV cache for"},
+		{types: [2]string{"q8_0", "q8_0"}, bytes: 34 + 34, words: "of KV cache in q8_0 for"},
+		{types: [2]string{"q4_0", ""}, bytes: 18 + 64, words: "in q4_0 and f16"},
+		{types: [2]string{"q8_0", "turbo3"}, bytes: 64 + 64, words: "in 16 bits"},
+	} {
+		q := of("unsloth/Qwen3-8B-GGUF:Q4_K_M")
+		q.CacheTypes = c.types
+		expect.Equal(t, c, q.Size().Cache, keys/32*c.bytes)
+		expect.Says(t, c, q.Size().Text, c.words)
+	}
+	hybrid := of("qwen3.5-27b-Q4_K_M.gguf")
+	wide := hybrid.Size().Cache
+	hybrid.CacheTypes = [2]string{"q8_0", "q8_0"}
+	expect.Equal(t, "states stay", wide-hybrid.Size().Cache, 8192*16*4*256/32*(128-68))
 }
 
 func TestGGUFSpeedsAreNearPublishedOnes(t *testing.T) {

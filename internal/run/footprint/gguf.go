@@ -1,6 +1,8 @@
 package footprint
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -23,18 +26,33 @@ func (q Question) ofGGUF() *study.ModelSize {
 	if !isGGUF || err != nil {
 		return nil
 	}
-	// Ollama's deepseek-r1:latest is a distilled model of 8 B parameters.
-	isSibling := func(m *arch.Model) bool { return strings.HasPrefix(m.Name, name+"-") && m.Total() != model.Total() }
-	if strings.HasSuffix(q.Latency.ModelName, ":latest") && slices.ContainsFunc(arch.All(), isSibling) {
+	// Ollama's deepseek-r1:latest is a distilled model of 8 B parameters, and its qwen3-coder:latest has 30 B.
+	leavesSizeOpen := strings.HasSuffix(q.Latency.ModelName, ":latest") || strings.HasPrefix(model.Name, name+"-")
+	if leavesSizeOpen && hasOtherSizes(name, model) {
 		return nil
 	}
 	q.Latency.ModelName = name
+	if q.CacheTypes != [2]string{} {
+		q.Latency.KVCache = precision.BF16.Name
+	}
 	size := q.ofCheckpoint()
-	if size == nil || file.Type == "" {
+	if size == nil {
+		return nil
+	}
+	q.quantizeCache(size, model)
+	if released, err := arch.Find(strings.TrimSuffix(name, "-bf16")); err == nil && released.Weights[arch.Experts].Bytes == precision.MXFP4.Bytes {
+		size.Weights = weightsOfMXFP4(released, file)
+		size.Quantized = nil
+	} else if file.Type != "" {
+		size.Weights = float64(model.Total()) * file.Bits / 8
+	}
+	if size.Weights == 0 {
+		return nil
+	}
+	if file.Type == "" {
 		return size
 	}
 	size.GGUF = file.Type
-	size.Weights = float64(model.Total()) * file.Bits / 8
 	size.Quantized = nil
 	size.Speeds = map[string]float64{}
 	for _, given := range q.GPUs {
@@ -42,11 +60,69 @@ func (q Question) ofGGUF() *study.ModelSize {
 		if err != nil || !deploy.IsNVIDIA(&gpu) || size.Weights > float64(max(1, q.Count))*gpu.Memory {
 			continue
 		}
-		if speed, err := q.decodeSpeed(given, file.Bits); err == nil {
+		if speed, err := q.decodeSpeed(given, 8*size.Weights/float64(model.Total())); err == nil {
 			size.Speeds[gpu.Name] = speed
 		}
 	}
 	return size
+}
+
+// sizeEnding matches a name from its number of parameters on.
+var sizeEnding = regexp.MustCompile(`-[\d.]+[bt]\b.*`)
+
+// hasOtherSizes reports whether the catalogue has a model of another size whose name or alias continues a name.
+func hasOtherSizes(name string, model *arch.Model) bool {
+	return slices.ContainsFunc(arch.All(), func(m *arch.Model) bool {
+		if m.Total() == model.Total() {
+			return false
+		}
+		alias, err := arch.Find(name + sizeEnding.FindString(m.Name))
+		return strings.HasPrefix(m.Name, name+"-") || err == nil && alias.Name == m.Name
+	})
+}
+
+// weightsOfMXFP4 returns the bytes of a file of a model whose experts were released in MXFP4, or 0 if they are unknown.
+//
+// The K-quants and I-quants need rows of whole blocks. Those of gpt-oss are not, so its files keep the experts, and
+// their type applies to the other tensors (llama.cpp's issue 15117). The experts of other models are converted for
+// the small types (issue 22319), but for the larger ones only by some publishers.
+func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
+	const block, largestSmallType = 256, 5
+	bits := file.Bits
+	switch {
+	case strings.HasSuffix(file.Model, "mxfp4"):
+		bits = cacheBits["q8_0"] // as llama.cpp's type MXFP4_MOE has it
+	case m.Hidden%block != 0:
+		bits = cmp.Or(bits, 16)
+	case bits < largestSmallType:
+		return float64(m.Total()) * bits / 8
+	default:
+		return 0
+	}
+	experts := m.Params()[arch.Experts]
+	return float64(float64(experts)*precision.MXFP4.Bytes) + float64(float64(m.Total()-experts)*bits/8)
+}
+
+// cacheBits holds the bits of an element with its scales, for the types of llama.cpp's KV cache (ggml-common.h).
+var cacheBits = map[string]float64{"f32": 32, "f16": 16, "bf16": 16, "q8_0": 8.5, "q5_1": 6, "q5_0": 5.5, "q4_1": 5, "q4_0": 4.5, "iq4_nl": 4.5}
+
+// quantizeCache converts a KV cache of 16 bits to the question's types. The states of linear layers keep their size.
+func (q Question) quantizeCache(size *study.ModelSize, m *arch.Model) {
+	if q.CacheTypes == [2]string{} {
+		return
+	}
+	keys, values := cmp.Or(q.CacheTypes[0], "f16"), cmp.Or(q.CacheTypes[1], "f16")
+	if slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil }) {
+		values = keys // one vector serves as both
+	}
+	whole, err := q.whole()
+	if err != nil || cacheBits[keys] == 0 || cacheBits[values] == 0 {
+		size.CacheType = "16 bits"
+		return
+	}
+	states := capacity.RequestBytes(whole, 0, 1)
+	size.Cache = states + float64((size.Cache-states)*(cacheBits[keys]+cacheBits[values])/32)
+	size.CacheType = strings.Join(slices.Compact([]string{keys, values}), " and ")
 }
 
 // decodeSpeed returns the tokens per second of one request, in the integer format that is nearest to so many bits.

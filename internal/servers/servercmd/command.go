@@ -39,7 +39,10 @@ type Command struct {
 	restored  bool            // from a file, which has only the variables that a script sets
 	read      func(path string) ([]byte, error)
 
-	modelSource string // see [Command.FollowMounts]
+	// [Command.FollowMounts] sets these.
+	modelSource    string // a path, or a name of the catalogue
+	mountedFormats string // the parts of the mount's source that may state a number format
+	mountDoubt     string
 
 	// values holds the last value of each flag by its usual name, and that of each field of an
 	// object as "flag.field". Toggles are true or false, and sizes have no suffix.

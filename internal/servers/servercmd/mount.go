@@ -2,7 +2,10 @@ package servercmd
 
 import (
 	"cmp"
+	"fmt"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
@@ -32,8 +35,11 @@ func (m Mount) Holds(file string) (rest string, ok bool) {
 	return strings.TrimSuffix(rest, "/"), ok && m.Target != ""
 }
 
-// FollowMounts makes [Command.Model] the source of the innermost mount above the model's path, if that tells more:
-// its config.json is on this machine, or it names another model or a number format. The arguments keep their path.
+// variableFolder matches a part of a path that holds a variable without a value.
+var variableFolder = regexp.MustCompile(`[^/]*\$[^/]*`)
+
+// FollowMounts lets the source of the innermost mount above the model's path add to [Command.Model] what that path
+// leaves open. A source whose config.json is on this machine replaces it. The arguments keep their path.
 func (c *Command) FollowMounts(mounts []Mount) {
 	inside := c.known(c.server.model)
 	var source, target string
@@ -46,13 +52,135 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	if source == "" {
 		return
 	}
-	_, absent := input.Stat(path.Join(source, "config.json"))
-	named, _ := arch.Match(source)
-	namedInside, _ := arch.Match(inside)
-	addsFormat := modelname.Quantized(fromModel(source)) && !modelname.Quantized(inside)
-	if absent == nil || named != "" && named != namedInside || addsFormat {
+	if _, absent := input.Stat(path.Join(source, "config.json")); absent == nil {
 		c.modelSource = source
+		return
 	}
+	in, from := readPath(inside), readPath(variableFolder.ReplaceAllString(source, ""))
+	c.mountedFormats = from.formats
+	taken := in.completedBy(from)
+	own, _ := arch.Match(inside)
+	spelling, whole := arch.Match(source)
+	switch {
+	case taken == "" || isSameCheckpoint(taken, own):
+		taken = own
+	case taken == spelling:
+		c.modelSource = source
+	default:
+		c.modelSource = taken
+	}
+	isLooseMatch := c.modelSource == source && !whole // such a path has a caution of its own
+	if taken != own && !isLooseMatch || taken != "" && in.conflictsWith(from) {
+		c.mountDoubt = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, inside, taken)
+	}
+}
+
+// isSameCheckpoint reports whether the catalogue has the same model, context and number formats for two names.
+func isSameCheckpoint(name, other string) bool {
+	a, _ := arch.Find(name)
+	b, _ := arch.Find(other)
+	return a != nil && b != nil && a.SameShape(b) && a.Positions == b.Positions && a.Weights == b.Weights
+}
+
+// MountDoubt says which checkpoint was assumed, if a mount's source adds to the model's path or contradicts it.
+func (c *Command) MountDoubt() string { return c.mountDoubt }
+
+// checkpointPath is what the path of a checkpoint says.
+type checkpointPath struct {
+	text     string
+	spelling string      // the catalogue's name of the model; "" if the path names none
+	model    *arch.Model // nil likewise
+	formats  string      // the parts of the path that may state a number format
+}
+
+// readPath reads a path. A folder that is only a number format, as in /srv/awq/NAME or NAME/fp8, is no part of a
+// model's name.
+func readPath(file string) checkpointPath {
+	var formats, others []string
+	for folder := range strings.SplitSeq(file, "/") {
+		if isFormat(folder) {
+			formats = append(formats, folder)
+		} else {
+			others = append(others, folder)
+		}
+	}
+	rest := strings.Join(others, "/")
+	p := checkpointPath{text: rest, formats: path.Join(path.Join(formats...), fromModel(rest))}
+	p.spelling, _ = arch.Match(rest)
+	p.model, _ = arch.Find(p.spelling)
+	return p
+}
+
+// anyModel begins a name by which the catalogue reads a number format.
+const anyModel = "gpt2-"
+
+// isFormat reports whether a text is a number format that may end any model's name.
+func isFormat(text string) bool {
+	first, _, _ := strings.Cut(strings.ToLower(text), "-")
+	if first != "bf16" && !modelname.Quantized(first) {
+		return false
+	}
+	_, err := arch.Find(anyModel + text)
+	return err == nil
+}
+
+// format returns the last number format that the path states, or "".
+func (p checkpointPath) format() string {
+	endings := endingsOf(p.formats)
+	if i := slices.IndexFunc(endings, isFormat); i >= 0 {
+		return endings[i]
+	}
+	return ""
+}
+
+// name returns the catalogue's name of the path's checkpoint, or "".
+func (p checkpointPath) name() string { return withFormat(p.spelling, p.format()) }
+
+// withFormat adds a number format to the name of a model that has none.
+func withFormat(name, format string) string {
+	if name == "" || format == "" || statesFormat(name) {
+		return name
+	}
+	return name + "-" + format
+}
+
+func statesFormat(name string) bool {
+	return modelname.Quantized(name) || strings.Contains(name, "bf16")
+}
+
+// completedBy returns the name of the checkpoint at a container's path, given the mount's source, or "".
+func (p checkpointPath) completedBy(source checkpointPath) string {
+	mounted := withFormat(withFormat(source.spelling, p.format()), source.format())
+	isLost := func(word string) bool { return !slices.Contains(strings.Split(mounted, "-"), word) }
+	switch {
+	case p.model == nil && arch.MayHold(p.text+"/model", source.spelling+"-"+p.format()): // it states no other size
+		return mounted
+	case p.model == nil:
+		return ""
+	case !slices.ContainsFunc(strings.Split(p.name(), "-"), isLost): // the source only continues the name
+		return mounted
+	case source.model != nil && !p.model.SameShape(source.model):
+		return p.name()
+	}
+	return withFormat(p.name(), source.format())
+}
+
+// conflictsWith reports whether a source names another model or format than a container's path, or an unknown format.
+func (p checkpointPath) conflictsWith(source checkpointPath) bool {
+	if p.model == nil {
+		return false
+	}
+	hasUnknownFormat := modelname.Quantized(source.formats) && source.format() == "" && p.format() == ""
+	return source.model != nil && !p.model.SameShape(source.model) || p.differsInFormat(source) || hasUnknownFormat
+}
+
+// differsInFormat reports whether two paths state different number formats.
+func (p checkpointPath) differsInFormat(other checkpointPath) bool {
+	stored := func(format string) string {
+		m, _ := arch.Find(anyModel + format)
+		return family(m.Weights[arch.Experts])
+	}
+	return p.format() != "" && other.format() != "" && stored(p.format()) != stored(other.format())
 }
 
 // fromModel returns a path from the first folder that names a model, or else its last element.

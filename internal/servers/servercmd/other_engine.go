@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,16 +18,26 @@ type OtherEngineError struct {
 	Engine  string
 	Model   string // "" if the command names none
 	Context *int   // nil likewise
+	// CacheTypes are those of the keys and the values in the KV cache, such as q8_0, or "".
+	CacheTypes [2]string
 }
 
 func (e *OtherEngineError) Error() string {
 	return e.Engine + " is not covered: want a command of vLLM, SGLang or TensorRT-LLM"
 }
 
-// refuseOtherEngine reads the model and the context from the arguments of llama.cpp or Ollama.
+// refuseOtherEngine reads the model, the context and the KV cache's types from the command of llama.cpp or Ollama.
 func refuseOtherEngine(engine string, calls []script.Call) error {
 	e := &OtherEngineError{Engine: engine}
+	const ollamaCache = "OLLAMA_KV_CACHE_TYPE"
+	var file string // of the repository; it names the type
 	for _, call := range calls {
+		variables := script.Assignments(call.Words)
+		for i, name := range []string{"LLAMA_ARG_CACHE_TYPE_K", "LLAMA_ARG_CACHE_TYPE_V"} {
+			for _, w := range slices.Concat(call.Variables[name], variables[name], call.Variables[ollamaCache], variables[ollamaCache]) {
+				e.CacheTypes[i] = cmp.Or(e.CacheTypes[i], w.Text())
+			}
+		}
 		var words []string
 		for _, w := range call.Words {
 			if words != nil || otherEngine.MatchString(w.Text()) {
@@ -37,6 +48,12 @@ func refuseOtherEngine(engine string, calls []script.Call) error {
 			switch flag, value := words[i-1], words[i]; {
 			case slices.Contains([]string{"-m", "--model", "-hf", "--hf-repo"}, flag):
 				e.Model = value
+			case flag == "-hff" || flag == "--hf-file":
+				file = value
+			case flag == "-ctk" || flag == "--cache-type-k":
+				e.CacheTypes[0] = value
+			case flag == "-ctv" || flag == "--cache-type-v":
+				e.CacheTypes[1] = value
 			case flag == "-c" || flag == "--ctx-size":
 				tokens, _ := strconv.Atoi(value) // 0 states no context
 				e.Context = &tokens
@@ -48,5 +65,6 @@ func refuseOtherEngine(engine string, calls []script.Call) error {
 			}
 		}
 	}
+	e.Model = cmp.Or(file, e.Model)
 	return e
 }

@@ -45,27 +45,35 @@ func int4Tool(name string) string {
 	return ""
 }
 
-// NamedWeights returns the last number format in the path of the command's checkpoint, if it is smaller than
-// that of m, a model of the catalogue or nil. Otherwise it returns "".
+// NamedWeights returns the last number format in the path of the command's checkpoint or its mount, if it is smaller
+// than that of m, a model of the catalogue or nil. Otherwise it returns "".
 func (c *Command) NamedWeights(m *arch.Model) string {
 	if m == nil {
 		return ""
 	}
-	words := strings.FieldsFunc(strings.ToLower(c.Model()), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
-	for i := len(words) - 1; i > 0; i-- {
-		if unquantized := words[i] == "bf16" || words[i] == "fp16"; unquantized {
-			break
-		}
-		ofKVCache := words[i-1] == "kv"
-		for _, suffix := range []string{words[i-1] + "-" + words[i], words[i]} {
-			named, err := arch.Find(m.Name + "-" + suffix)
-			isSmaller := err == nil && named.Weights[arch.Experts].Bytes < m.Weights[arch.Experts].Bytes
-			if isSmaller && !ofKVCache {
-				return named.Weights[arch.Experts].Name
-			}
+	for _, suffix := range endingsOf(c.mountedFormats + "/" + c.Model()) {
+		named, err := arch.Find(m.Name + "-" + suffix)
+		if err == nil && named.Weights[arch.Experts].Bytes < m.Weights[arch.Experts].Bytes {
+			return named.Weights[arch.Experts].Name
 		}
 	}
 	return ""
+}
+
+// endingsOf lists the words of a path, each after its pair with the word before it, that may state the format of
+// the weights. The last comes first, and none that stands before a format of 16 bits counts.
+func endingsOf(file string) (endings []string) {
+	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
+	words = slices.Insert(words, 0, "")
+	for i := len(words) - 1; i > 0; i-- {
+		if unquantized := words[i] == "bf16" || words[i] == "fp16"; unquantized {
+			return append(endings, "bf16")
+		}
+		if ofKVCache := words[i-1] == "kv"; !ofKVCache {
+			endings = append(endings, words[i-1]+"-"+words[i], words[i])
+		}
+	}
+	return endings
 }
 
 // Contradicts reports whether the server cannot bring a checkpoint into the format of its --quantization.

@@ -108,6 +108,10 @@ func TestARefusalMarksItsFieldAndAShortageOffersWhatFits(t *testing.T) {
 		{"key":"engine.tensor_parallel_size","value":2,"gpus":2},{"key":"latency.weights","value":"int4"}]}}`)).post("/answer")
 	wantIn(t, visible(got["result-a"]), "Does not fit", "too much 60.6", "Use 2 GPUs")
 	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.tp:[2]] map[a.weights:[int4]]]")
+	got = open(t, replying(`{"schema":"reprise.error","shortage":{"fits":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
+		"layout":{"gpus":16,"settings":{"engine.tensor_parallel_size":8,"latency.pipeline_parallel_size":2}}}}`)).post("/answer")
+	wantIn(t, visible(got["result-a"]), "Use 16 GPUs")
+	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.pp:[2] a.tp:[8]]]")
 	got = open(t, replying(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"deployments":[{"context_that_fits":52096}]}`)).post("/answer")
 	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.context:[52096]]]")
 }

@@ -229,12 +229,27 @@ func (u *setup) memory(q *question) (nodes g.Group) {
 	return append(nodes, h.Span(h.Hidden(""), h.Data("used", used.Encode())))
 }
 
+// offerLayout returns the button that gives the setup a layout.
+func (u *setup) offerLayout(in *study.Instance) g.Node {
+	set := url.Values{}
+	for key, n := range in.Settings {
+		if f, ok := setupField(key); ok {
+			set.Set(f.of(u.letter).name, strconv.Itoa(n))
+		}
+	}
+	return setter("Use "+human.Plural(in.GPUs, "GPU"), set)
+}
+
 // shortage says by how much the model is too large, and offers each change that makes it fit.
 func (u *setup) shortage(q *question, s *study.Shortage) g.Node {
 	var offers g.Group
 	for _, fit := range s.Fits {
 		f, ok := setupField(fit.Key)
 		if !ok {
+			continue
+		}
+		if f.name == tpField.name && s.Layout != nil { // more GPUs that hold only the weights may not start
+			offers = append(offers, u.offerLayout(s.Layout))
 			continue
 		}
 		value := gjson.ParseBytes(fit.Value).String()

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -58,9 +59,19 @@ func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 	if hasOwnAxis || !errors.As(start().err, new(*tooSmall)) {
 		return nil
 	}
+	search := deploy.LayoutSearch[keys.Value]{
+		Excused: []deploy.Kind{deploy.BeyondContext}, // see [stops]
+		Resolve: func(v keys.Value) (*deploy.Deployment, error) {
+			f := start(v.Set...) // its context holds the longest call
+			if f.err != nil {
+				return nil, f.err
+			}
+			return &f.pool(role).Deployment, nil
+		},
+	}
 	for _, axis := range s.layouts(b, role) {
-		for _, v := range axis.Values {
-			if f := start(v.Set...); f.err == nil && int(f.pool(role).GPUs()) <= s.MaxGPUs {
+		for v := range search.Starting(axis.Values) {
+			if int(start(v.Set...).pool(role).GPUs()) <= s.MaxGPUs {
 				return sweep.Grid{{Name: axis.Name, Values: []keys.Value{v}}}
 			}
 		}

@@ -1,0 +1,75 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/reprise-sim/reprise/latency/capacity"
+)
+
+// LayoutSearch finds the parallel layouts in which a server starts. L describes a layout in the caller's terms.
+type LayoutSearch[L any] struct {
+	// Resolve returns the server in a layout.
+	Resolve func(L) (*Deployment, error)
+	// Context is a number of tokens that the KV cache must hold, even if the engine does not check that as it starts.
+	Context int
+	// Excused lists the kinds of refusals that do not count against a layout.
+	Excused []Kind
+	// Mend, if not nil, may change a layout that lacks memory so that it starts.
+	Mend func(L) (mended L, starts bool)
+
+	// The search records the layouts that do not start, with the last one's reason, and the errors of invalid ones.
+	Refused []L
+	Reason  string
+	Errors  []error
+}
+
+// Starting lists those of some layouts in which the server starts, in their order. It resolves only as many as are read.
+func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
+	return func(yield func(L) bool) {
+		for _, layout := range layouts {
+			refusal, err := s.Obstacle(layout)
+			if refusal != nil && refusal.Kind == NoMemory && s.Mend != nil {
+				if mended, starts := s.Mend(layout); starts {
+					layout = mended
+					refusal = nil
+				}
+			}
+			switch {
+			case err != nil:
+				s.Errors = append(s.Errors, err)
+			case refusal != nil:
+				s.Refused = append(s.Refused, layout)
+				s.Reason = refusal.Text
+				if refusal.Kind == NoKernel { // no layout helps
+					return
+				}
+			case !yield(layout):
+				return
+			}
+		}
+	}
+}
+
+// Obstacle returns the first reason for which the server does not start in a layout, or nil. A lack of memory is
+// such a reason, and no error.
+func (s *LayoutSearch[L]) Obstacle(layout L) (*Refusal, error) {
+	d, err := s.Resolve(layout)
+	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
+		return &Refusal{Kind: NoMemory, Text: short.Text}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, refusal := range d.Refusals() {
+		if !slices.Contains(s.Excused, refusal.Kind) {
+			return &refusal, nil
+		}
+	}
+	if s.Context > 0 && !d.UnderVLLM() && d.Longest() < s.Context { // vLLM has refused that
+		return &Refusal{Kind: NoMemory, Text: fmt.Sprintf("the KV cache holds only %d tokens", d.Longest())}, nil
+	}
+	return nil, nil
+}

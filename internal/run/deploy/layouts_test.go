@@ -1,0 +1,44 @@
+package deploy_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Llama 70B has 141 GB of weights and 64 heads, and a request of 131,072 tokens takes 43 GB.
+func TestALayoutIsListedOnlyIfItHoldsTheContext(t *testing.T) {
+	for _, c := range []struct {
+		engine            string
+		context           int
+		starting, refused []int
+	}{
+		{engine: "vllm", context: 4096, starting: []int{2, 4, 8}, refused: []int{1}},
+		{engine: "vllm", context: 131072, starting: []int{4, 8}, refused: []int{1, 2}},
+		{engine: "sglang", context: 131072, starting: []int{2, 4}, refused: []int{1}},
+	} {
+		gpu, sizes := "h100-sxm", []int{1, 2, 3, 4, 8}
+		if c.engine == "sglang" { // one such GPU holds the weights, so the server starts
+			gpu, sizes = "b200-sxm", sizes[:4]
+		}
+		search := deploy.LayoutSearch[int]{Context: c.context, Resolve: func(tp int) (*deploy.Deployment, error) {
+			e, l := engine.Defaults(), latency.Defaults()
+			e.Backend = c.engine
+			e.TensorParallelSize = tp
+			e.MaxModelLen = &c.context
+			l.Model = "roofline"
+			l.GPU = gpu
+			l.ModelName = "llama-3.1-70b"
+			d, _, err := deploy.Resolve(nil, e, l, metrics.Aggregated, func(string) bool { return false })
+			return &d, err
+		}}
+		expect.Equal(t, c, slices.Collect(search.Starting(sizes)), c.starting)
+		expect.Equal(t, c, search.Refused, c.refused)
+		expect.Equal(t, "TP3 is invalid", len(search.Errors), 1)
+	}
+}
