@@ -143,7 +143,7 @@ def recommend(*inputs: Input, out: PathLike | None = None, **options: Unpack[Rec
     """Finds the cheapest fleet that meets `slo`, as `reprise recommend` does. It raises CheckFailed if none does, or if a finding voids the answer.
 
     With frontier=True it needs no `slo`, and finds what a token costs at each speed.
-    With only a `model`, it finds `model_size` and the `smallest` instance on each GPU type, and raises CheckFailed if the given GPUs are too few or the given server does not start.
+    With only a `model`, it finds `model_size` and the `smallest` instance on each GPU type, and raises CheckFailed if the server does not start.
     """
     return _store("recommend", Recommendation, RecommendOptions, inputs, out, options)
 

@@ -136,11 +136,7 @@ func resolve(b *config.Base, l layout) (server, error) {
 // longestContext returns the model's whole context if the server starts with it, and otherwise the most steps of
 // [deploy.ContextStep] tokens with which it does.
 func (s *server) longestContext() int {
-	return s.longestWhere(func(context int) bool { return starts(searchOf(with(s.base, tunable.Context, context)), nil) })
-}
-
-// longestWhere is [server.longestContext] for another test of a context, which the server's own must pass.
-func (s *server) longestWhere(fits func(context int) bool) int {
+	fits := func(context int) bool { return starts(searchOf(with(s.base, tunable.Context, context)), nil) }
 	whole := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
 	if fits(whole) {
 		return whole

@@ -69,24 +69,21 @@ func refusedLayout(b *config.Base, owned int) (*study.Instance, error) {
 
 // addRemedies says in a row what the user can do if some layouts hold the weights, but none holds the context.
 func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
-	b = withOneRequest(b, deploy.ContextStep) // it must fit the shortest context
-	in := func(key string, value any) server {
-		s, _ := first(with(b, key, value), layouts) // with an error it has no pool
-		return s
-	}
-	if in(tunable.Context, *b.Written().Engine.MaxModelLen).pool != nil {
+	b = withOneRequest(b, deploy.ContextStep)     // it must fit the shortest context
+	if s, _ := first(b, layouts); s.pool != nil { // with an error it has no pool
 		return
 	}
-	short := in(tunable.Context, deploy.ContextStep)
+	mostFirst := func(x, y layout) int { return sizesIn(b, y).GPUs() - sizesIn(b, x).GPUs() }
+	layouts = slices.SortedStableFunc(slices.Values(layouts), mostFirst)
+	short, _ := first(with(b, tunable.Context, deploy.ContextStep), layouts)
 	if short.pool == nil {
 		return
 	}
-	longest := short.longestWhere(func(context int) bool { return in(tunable.Context, context).pool != nil })
-	row.Shorter = &study.Server{Instance: in(tunable.Context, longest).Instance, LongestContext: longest}
+	row.Shorter = &study.Server{Instance: short.Instance, LongestContext: short.longestContext()}
 	if short.pool.Sharded.Cache.Bytes <= precision.FP8.Bytes {
 		return
 	}
-	fp8 := in(tunable.KVCache, precision.FP8.Name)
+	fp8, _ := first(with(b, tunable.KVCache, precision.FP8.Name), layouts)
 	row.FP8Cache = &study.Server{Instance: fp8.Instance}
 	if fp8.pool != nil {
 		row.FP8Cache.LongestContext = fp8.longestContext()

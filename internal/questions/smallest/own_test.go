@@ -85,16 +85,22 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 		{set: "llama-3.1-70b", gpu: "h100", owned: 2, context: 131072, fp8: "An FP8 KV cache is not enough."},
 		{set: "llama-3.1-8b latency.kv_cache_dtype=fp8", gpu: "4090", owned: 1, context: 131072},
 	} {
-		with := func(context int) *study.Recommendation {
-			return find(t, fmt.Sprint(c.set, " ", tunable.Context, "=", context), c.owned, c.gpu)
+		r := find(t, fmt.Sprint(c.set, " ", tunable.Context, "=", c.context), c.owned, c.gpu)
+		shorter := r.Smallest[0].Shorter
+		set := c.set + " latency.gpu=" + c.gpu
+		for key, value := range shorter.Settings {
+			set += fmt.Sprint(" ", key, "=", value)
 		}
-		r := with(c.context)
-		longest := r.Smallest[0].Shorter.LongestContext
-		expect.Equal(t, c, []bool{Fits(r), Fits(with(longest)), Fits(with(longest + 1024))}, []bool{false, true, false})
+		startsWith := func(context int) bool {
+			return simulated(t, fmt.Sprint(set, " ", tunable.Context, "=", context)) != nil
+		}
+		expect.Equal(t, c, []bool{Fits(r), startsWith(shorter.LongestContext), startsWith(shorter.LongestContext + 1024)}, []bool{false, true, false})
 		expect.Says(t, c, screenOf(r), fmt.Sprint("The weights fit on ", c.owned, " × "))
-		expect.Says(t, c, screenOf(r), c.fp8)
+		expect.Equal(t, c, strings.Contains(screenOf(r), c.fp8), true)
 		expect.Equal(t, c, strings.Contains(screenOf(r), "FP8 KV"), c.fp8 != "")
 	}
+	expect.Equal(t, "a server keeps its layout", judge(t, "vllm serve llama-3.1-70b -tp 2", 4, "h100").Smallest[0].Shorter.Layout, "TP2")
+	expect.Equal(t, "all GPUs are used", find(t, "llama-3.1-8b engine.max_model_len=131072", 2, "3060").Smallest[0].Shorter.GPUs, 2)
 	for _, set := range []string{"llama-3.1-70b", "qwen3-8b"} { // the weights are too large, or all fits
 		row := find(t, set, 1, "h100").Smallest[0]
 		expect.Equal(t, set, row.Shorter == nil && row.FP8Cache == nil, true)
