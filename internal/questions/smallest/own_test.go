@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 func judge(t *testing.T, command string, owned int, gpu string) *study.Recommendation {
@@ -23,6 +24,7 @@ func judge(t *testing.T, command string, owned int, gpu string) *study.Recommend
 func screenOf(r *study.Recommendation) string { return strings.Join(Lines(r, 1000), "\n") }
 
 func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
+	slow.Skip(t)
 	const llama = "vllm serve meta-llama/Llama-3.1-70B-Instruct "
 	for _, c := range []struct {
 		command, gpu            string

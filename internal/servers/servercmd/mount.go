@@ -62,15 +62,18 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	own, _ := arch.Match(inside)
 	spelling, whole := arch.Match(source)
 	switch {
-	case taken == "" || isSameCheckpoint(taken, own):
+	case taken == "":
+		return
+	case isSameCheckpoint(taken, own):
 		taken = own
 	case taken == spelling:
 		c.modelSource = source
 	default:
 		c.modelSource = taken
 	}
-	isLooseMatch := c.modelSource == source && !whole // such a path has a caution of its own
-	if taken != own && !isLooseMatch || taken != "" && in.conflictsWith(from) {
+	hasOwnCaution := c.modelSource == source && !whole // as every loosely matched path does
+	addsUnnoticed := taken != own && !hasOwnCaution
+	if addsUnnoticed || in.conflictsWith(from) {
 		c.mountDoubt = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, inside, taken)
 	}
 }
@@ -87,7 +90,6 @@ func (c *Command) MountDoubt() string { return c.mountDoubt }
 
 // checkpointPath is what the path of a checkpoint says.
 type checkpointPath struct {
-	text     string
 	spelling string      // the catalogue's name of the model; "" if the path names none
 	model    *arch.Model // nil likewise
 	formats  string      // the parts of the path that may state a number format
@@ -105,7 +107,7 @@ func readPath(file string) checkpointPath {
 		}
 	}
 	rest := strings.Join(others, "/")
-	p := checkpointPath{text: rest, formats: path.Join(path.Join(formats...), fromModel(rest))}
+	p := checkpointPath{formats: path.Join(path.Join(formats...), fromModel(rest))}
 	p.spelling, _ = arch.Match(rest)
 	p.model, _ = arch.Find(p.spelling)
 	return p
@@ -153,10 +155,8 @@ func (p checkpointPath) completedBy(source checkpointPath) string {
 	mounted := withFormat(withFormat(source.spelling, p.format()), source.format())
 	isLost := func(word string) bool { return !slices.Contains(strings.Split(mounted, "-"), word) }
 	switch {
-	case p.model == nil && arch.MayHold(p.text+"/model", source.spelling+"-"+p.format()): // it states no other size
-		return mounted
 	case p.model == nil:
-		return ""
+		return mounted
 	case !slices.ContainsFunc(strings.Split(p.name(), "-"), isLost): // the source only continues the name
 		return mounted
 	case source.model != nil && !p.model.SameShape(source.model):
@@ -171,7 +171,8 @@ func (p checkpointPath) conflictsWith(source checkpointPath) bool {
 		return false
 	}
 	hasUnknownFormat := modelname.Quantized(source.formats) && source.format() == "" && p.format() == ""
-	return source.model != nil && !p.model.SameShape(source.model) || p.differsInFormat(source) || hasUnknownFormat
+	isOtherModel := source.model != nil && !p.model.SameShape(source.model)
+	return isOtherModel || p.differsInFormat(source) || hasUnknownFormat
 }
 
 // differsInFormat reports whether two paths state different number formats.

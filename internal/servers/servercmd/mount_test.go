@@ -46,6 +46,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		// It adds the model, or the rest of its name.
 		{mount: "$HOME/Qwen3-8B-FP8:/model", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-8B:/models/chat-awq", want: "qwen3-8b-awq", isDoubted: true},
+		{mount: "/srv/DeepSeek-R1:/models/r1-671b", want: "deepseek-r1", isDoubted: true},
 		{mount: "/srv/Qwen3-8B:/models/v1", want: "qwen3-8b", isDoubted: true},
 		{mount: "/data/Qwen3-32B:/model", below: "/fp8", want: "qwen3-32b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-4B-Instruct-2507:/models/Qwen3-4B", want: "qwen3-4b-instruct-2507", isDoubted: true},
@@ -55,7 +56,6 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		{mount: "/srv/Qwen3-14B-FP8:/models/Qwen3-8B", want: "qwen3-8b", isDoubted: true},
 		{mount: "/srv/Qwen3-8B-AWQ:/models/Qwen3-8B-FP8", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-8B-exl2:/models/Qwen3-8B", want: "qwen3-8b", isDoubted: true},
-		{mount: "/srv/deepseek-r1:/models/r1-distill-32b"},
 	} {
 		command := mounting(t, c.mount, c.below)
 		got, _ := arch.Match(command.Model())
