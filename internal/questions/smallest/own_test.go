@@ -1,6 +1,7 @@
 package smallest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
@@ -116,4 +118,15 @@ func TestTheOfferedLayoutHoldsTheStatedContext(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Equal(t, context, Layout(b).Settings, map[string]int{tunable.TensorParallel: tp})
 	}
+}
+
+func TestARefusedModelIsSizedForTheUsualContext(t *testing.T) {
+	b, err := config.LoadBase(config.Sources{Set: []string{"latency.model_name=qwen3:32b"}})
+	expect.NoError(t, err)
+	_, err = Find(t.Context(), b, CommonGPUs, 0)
+	refusal, ok := errors.AsType[*footprint.Refusal](err)
+	if !ok {
+		t.Fatal(err)
+	}
+	expect.Equal(t, "context", refusal.Size().Context, 8192)
 }

@@ -60,7 +60,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 		}
 		return nil, cmp.Or(err, errors.New("--model: not set: want a language model"))
 	}
-	b = withOneRequest(b, r.Size.Context)
+	b = withContext(b, r.Size.Context)
 	for _, gpu := range gpus {
 		if err := addGPU(ctx, r, with(b, tunable.GPU, strconv.Quote(gpu)), len(gpus) == 1); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func Layout(b *config.Base) *study.Instance {
 	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
 		return nil
 	}
-	b = withOneRequest(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), size.Context)
+	b = withContext(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), size.Context)
 	s, _ := first(b, layouts(b, size.Weights, 0)) // with an error it has no pool
 	if s.pool == nil {
 		return nil
@@ -91,11 +91,16 @@ func with(b *config.Base, key string, value any) *config.Base {
 	return next
 }
 
-// withOneRequest adds the traffic of a single short request that fits a context, and that context unless one is stated.
-func withOneRequest(b *config.Base, context int) *config.Base {
+// withContext adds a context unless one is stated, and a request that fits it.
+func withContext(b *config.Base, context int) *config.Base {
 	if b.Written().Engine.MaxModelLen == nil {
 		b = with(b, tunable.Context, context)
 	}
+	return withOneRequest(b, context)
+}
+
+// withOneRequest adds the traffic of a single short request that fits a context.
+func withOneRequest(b *config.Base, context int) *config.Base {
 	half := max(1, context/2)
 	b = with(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(prompt, half), min(answer, half)))
 	return with(with(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
