@@ -48,7 +48,11 @@ func (s servers) applyDeployment(given *Sources) error {
 		fleet, notScript := fleetcmd.ParseFleet(string(files[0].Text), readFile)
 		switch {
 		case notScript == nil:
-			return s.newFleetReader(given, filepath.Base(files[0].Name), fleet).apply()
+			r := s.newFleetReader(given, filepath.Base(files[0].Name), fleet)
+			if manifest.PlannerProgram.Match(files[0].Text) {
+				r.note(scalingKey, "The script starts Dynamo's Planner, but this run has a fixed number of servers: "+describeScaling+".")
+			}
+			return r.apply()
 		case filepath.Ext(files[0].Name) == ".sh":
 			err = fmt.Errorf("%s: %w", files[0].Name, notScript)
 		}

@@ -21,6 +21,8 @@ type Autoscaler struct {
 	// Settings holds the keys of cluster.scaling that stand for it, unless NotModelled says why there are none.
 	Settings    []servercmd.Setting
 	NotModelled error
+	// IsPlanner reports that it is NVIDIA Dynamo's Planner, which all pools share.
+	IsPlanner bool
 
 	least, most int // 0 if the files do not say
 }

@@ -34,17 +34,7 @@ var commandKeys = []string{"entrypoint", "command", "args"}
 
 // readContainers returns the containers that start a server or a router, or that may and cannot be read.
 func readContainers(all *objects) (containers []*container, err error) {
-	var candidates []*place
-	for _, o := range all.list {
-		if _, owned := o.owner(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
-			continue
-		}
-		(&place{node: o.node, object: o}).walk(func(p *place) {
-			if mayStartServer(p) {
-				candidates = append(candidates, p)
-			}
-		})
-	}
+	candidates := all.places(mayStartServer)
 	if len(candidates) > maxContainers {
 		p := candidates[maxContainers]
 		return nil, p.doc.errorf(p.offset(), "more than %d containers name vLLM or SGLang: want only the objects of one fleet", maxContainers)
@@ -59,6 +49,21 @@ func readContainers(all *objects) (containers []*container, err error) {
 		}
 	}
 	return containers, nil
+}
+
+// places returns the mappings that pass a test, in the objects that may hold containers of their own.
+func (all *objects) places(passes func(*place) bool) (found []*place) {
+	for _, o := range all.list {
+		if _, owned := o.owner(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
+			continue
+		}
+		(&place{node: o.node, object: o}).walk(func(p *place) {
+			if passes(p) {
+				found = append(found, p)
+			}
+		})
+	}
+	return found
 }
 
 func mayStartServer(p *place) bool {

@@ -92,6 +92,7 @@ func read(s *source, name string) (*Deployment, error) {
 	if err := d.findPools(workloadsOf(chosen)); err != nil {
 		return nil, err
 	}
+	d.findPlanner(all, chosen, servers)
 	for _, c := range chosen {
 		if err := c.object.checkWhole(); err != nil { // its autoscalers are known only now
 			return nil, err

@@ -289,6 +289,8 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 	}
 	uncountable := w.leader().pool.Uncounted || w.owner.object.kind == "DaemonSet"
 	switch {
+	case site.Autoscaled && site.Autoscaler.IsPlanner:
+		e.step(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: let it and its max_gpu_budget have %s ready at the peak", servers(want, pool.Role))
 	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet dearer
 		e.step(at, "let the autoscaler have %s ready at the peak", servers(want, pool.Role))
 	case site.Autoscaled && want == pool.Servers:
