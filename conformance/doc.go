@@ -6,6 +6,9 @@
 // reference/vllm_tiers.py and reference/sglang_tiers.py recorded those of cache tiers, which must agree
 // within limits instead of exactly.
 //
+// testdata/planner has decisions of the Planner of NVIDIA Dynamo 1.6.1, and REPRISE_PLANNER names a folder with more.
+// A toy fleet that obeyed the Planner made its inputs, and a linear formula replaced its estimate of a forward pass.
+//
 // A case that needs an unimplemented feature is skipped with the feature's name; it never passes
 // silently.
 //

@@ -25,7 +25,7 @@ func (k *tick) snapshot(info PoolInfo, atMs, windowMs float64) *Snapshot {
 	for i := range instances {
 		instances[i].ID = int32(i)
 	}
-	s := &Snapshot{AtMs: atMs, WindowMs: windowMs, Traffic: Traffic{Offered: k.offered}, Pools: []Pool{{info, k.queued, instances, k.demand}}}
+	s := &Snapshot{AtMs: atMs, WindowMs: windowMs, Traffic: Traffic{Offered: k.offered}, Pools: []Pool{{PoolInfo: info, Queued: k.queued, Instances: instances, Demand: k.demand}}}
 	if k.done != nil {
 		c := *k.done
 		c.ArrivalMs = atMs - 1

@@ -25,6 +25,8 @@ type PoolInfo struct {
 	Initial int  // instances
 	MaxSeqs int  // requests that one instance can run at once
 	Scaled  bool // a policy may start and stop instances
+	// ContextTokens is max_model_len, or else the model's context, or else math.MaxInt.
+	ContextTokens int
 
 	GPUs          int      // per instance
 	USDPerGPUHour *float64 // nil: no price

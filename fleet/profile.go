@@ -48,14 +48,18 @@ func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
 // prompts returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context that
 // precedes it.
 func (p *Profile) prompts(n, tokens, before int64) latency.Pass {
-	pass := p.emptyPass()
+	return withPrompts(p.emptyPass(), n, tokens, before)
+}
+
+// withPrompts adds such chunks to a pass that has none.
+func withPrompts(pass latency.Pass, n, tokens, before int64) latency.Pass {
 	pass.AddPrefill(tokens, before)
 	for _, sum := range []*int64{
 		&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore, &pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill,
 	} {
 		*sum *= n
 	}
-	pass.Sampled = n
+	pass.Sampled += n
 	return pass
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Scaling is the section `scaling:` of a pool.
 type Scaling struct {
-	Policy   string `yaml:"policy" json:"policy" doc:"autoscaler" enum:"none,hpa,program,queue,schedule,slo,utilization"`
+	Policy   string `yaml:"policy" json:"policy" doc:"autoscaler" enum:"none,hpa,planner,program,queue,schedule,slo,utilization"`
 	Settings `yaml:",inline"`
 }
 
@@ -30,6 +30,7 @@ type Settings struct {
 	Headroom           float64 `yaml:"headroom" json:"headroom" doc:"slo: safety margin, as a fraction of the gap between a request's latency on an idle instance and its SLO"`
 	Path               string  `yaml:"path" json:"path" doc:"schedule: CSV file with the columns time_ms and target, and optionally bucket and pool"`
 	HPA                HPA     `yaml:"hpa" json:"hpa" doc:"the settings of KEDA and Kubernetes, for the policy hpa"`
+	Planner            Planner `yaml:"planner" json:"planner" doc:"the settings of NVIDIA Dynamo's Planner, for the policy planner"`
 
 	// Parameters holds the section policy. The New of a [Builder] gets it in the type of its own Parameters.
 	Parameters any `yaml:"-" json:"-"`
@@ -39,7 +40,7 @@ type Settings struct {
 func Defaults() Settings {
 	return Settings{
 		Min: 1, IntervalMs: 10_000, CooldownMs: 60_000, Hysteresis: 0.1,
-		TargetUtilization: 0.7, Metric: "auto", WaitingPerInstance: 4, Percentile: 90, Headroom: 0.2, HPA: defaultHPA,
+		TargetUtilization: 0.7, Metric: "auto", WaitingPerInstance: 4, Percentile: 90, Headroom: 0.2, HPA: defaultHPA, Planner: defaultPlanner,
 	}
 }
 
@@ -92,6 +93,9 @@ func (s Settings) Validate(policy string) error {
 	p.Check(s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "a share from 0 to below 1")
 	if s.HPA != (HPA{}) || policy == hpaName {
 		p.Under("hpa", s.HPA.validate())
+	}
+	if s.Planner != (Planner{}) || policy == plannerName {
+		p.Under("planner", s.Planner.validate())
 	}
 	return p.Err()
 }

@@ -1,5 +1,7 @@
 package fleet
 
+import "github.com/reprise-sim/reprise/latency"
+
 // State is the lifecycle state of an instance.
 type State uint8
 
@@ -28,7 +30,8 @@ type Pool struct {
 	Instances []Instance // ordered by id; excludes gone instances
 	// Demand is the number of instances that the recent arrivals would keep busy with full batches. It
 	// does not depend on the size of the pool, and with fewer instances the queue grows.
-	Demand float64
+	Demand  float64
+	Profile *Profile // the limits and the speed of an instance
 }
 
 // Instance is the state of an instance.
@@ -41,6 +44,10 @@ type Instance struct {
 	// Under P/D disaggregation, Reserved counts the waiting requests that already hold KV blocks of a decode instance.
 	// Incoming counts those of them whose KV cache has not yet arrived from the prefill pool.
 	Reserved, Incoming int
+	// ReservedTokens counts the whole prompts of the Reserved requests, and WaitingTokens those of the other
+	// waiting ones, whatever is cached.
+	ReservedTokens, WaitingTokens int64
+	Pass                          latency.Pass // the one that was scheduled last, or zero if the instance is idle
 }
 
 // Count returns the number of instances in a state.

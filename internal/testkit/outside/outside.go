@@ -11,9 +11,10 @@ import (
 
 // The variables that name the folders. A relative path starts at the module's root.
 const (
-	DataVariable   = "REPRISE_DATA"   // samples of public traces, measurements and model configurations
-	OracleVariable = "REPRISE_ORACLE" // cases that other simulators and schedulers have decided
-	TracesVariable = "REPRISE_TRACES" // whole public traces, with their figures in expected.json
+	DataVariable    = "REPRISE_DATA"    // samples of public traces, measurements and model configurations
+	OracleVariable  = "REPRISE_ORACLE"  // cases that other simulators and schedulers have decided
+	TracesVariable  = "REPRISE_TRACES"  // whole public traces, with their figures in expected.json
+	PlannerVariable = "REPRISE_PLANNER" // recorded decisions of NVIDIA Dynamo's Planner
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
 	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs

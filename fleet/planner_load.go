@@ -1,0 +1,158 @@
+package fleet
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// plannedPool makes the wishes of one of the Planner's pools.
+type plannedPool struct {
+	*Pool    // of the present tick
+	ready    []Instance
+	settings *Planner
+	traffic  *trafficMeans
+	floor    int
+	limits   thresholds
+	// Of the recent passes: the new tokens of a prompt, the context of a decode, and all new prompt tokens.
+	prompt, context, mix movingMean
+}
+
+// movingMean is the mean of the last 64 values (max_num_fpm_samples), from the first positive one on.
+type movingMean struct {
+	values []float64
+	sum    float64
+}
+
+func (m *movingMean) add(value float64) {
+	if value > 0 || m.values != nil {
+		m.values = append(m.values, value)
+		m.sum += value
+	}
+	if len(m.values) > 64 {
+		m.sum -= m.values[0]
+		m.values = m.values[1:]
+	}
+}
+
+func (m *movingMean) value() float64 { return max(m.sum, 0) / float64(max(len(m.values), 1)) }
+
+func (p *plannedPool) observe(pool *Pool) {
+	p.Pool = pool
+	p.ready = lists.Where(pool.Instances, func(in Instance) bool { return in.State == Ready })
+	for _, in := range p.ready {
+		p.prompt.add(float64(in.Pass.PrefillNew) / float64(max(in.Pass.PrefillSeqs, 1)))
+		p.mix.add(float64(in.Pass.PrefillNew))
+		if in.Pass.DecodeSeqs > 0 {
+			p.context.add(float64(in.Pass.DecodeContext) / float64(in.Pass.DecodeSeqs))
+		}
+	}
+}
+
+// wishForLoad returns the size that suits the present load, or 0 (dynamo/planner/core/load_scaling.py).
+func (p *plannedPool) wishForLoad() int {
+	switch {
+	case p.ready == nil:
+		return 0
+	case p.settings.OptimizationTarget == "sla":
+		return p.wishForLatency()
+	}
+	return p.wishForThresholds()
+}
+
+// thresholds bound the queued tokens of a prefill instance, in some unit, or the KV usage of any other.
+type thresholds struct {
+	up, down, unit           float64
+	growsAtUp, shrinksAtDown bool
+}
+
+func (s *Planner) thresholds(pool *PoolInfo) (thresholds, error) {
+	context := float64(pool.ContextTokens)
+	switch target := s.OptimizationTarget; {
+	case target == "sla":
+		return thresholds{}, nil
+	case target == "load" && pool.Job == Prefill:
+		return ownThresholds("prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens", s.PrefillScaleUpQueueTokens, s.PrefillScaleDownQueueTokens, 1)
+	case target == "load":
+		return ownThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate", s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
+	case pool.Job != Prefill && target == "latency":
+		return thresholds{up: 0.4, down: 0.1}, nil
+	case pool.Job != Prefill:
+		return thresholds{up: 1, down: 0.6}, nil
+	case pool.ContextTokens == math.MaxInt:
+		return thresholds{}, &setting.Error{Field: "optimization_target", Value: target, Want: "a model or engine.max_model_len with it: it compares the prefill queue with the context length"}
+	case target == "latency":
+		return thresholds{up: 0.1, down: 0, unit: context, growsAtUp: true, shrinksAtDown: true}, nil
+	}
+	return thresholds{up: 1, down: 0.1, unit: context, growsAtUp: true}, nil
+}
+
+// ownThresholds returns those of the target load.
+func ownThresholds[N int | float64](upKey, downKey string, up, down *N, divisor float64) (thresholds, error) {
+	var p setting.Problems
+	p.Check(up != nil, upKey, "missing", "a threshold for the target load")
+	p.Check(down != nil, downKey, "missing", "a threshold for the target load")
+	if up == nil || down == nil {
+		return thresholds{}, p.Err()
+	}
+	p.Check(*up > *down, upKey, *up, "more than "+downKey)
+	return thresholds{up: float64(*up) / divisor, down: float64(*down) / divisor, unit: 1, growsAtUp: true, shrinksAtDown: true}, p.Err()
+}
+
+func (p *plannedPool) wishForThresholds() int {
+	t, peak := &p.limits, 0.0
+	for i := range p.ready {
+		if in := &p.ready[i]; p.Job == Prefill {
+			peak = max(peak, float64(in.WaitingTokens)/t.unit)
+		} else {
+			peak = max(peak, p.allRequests(in).tokens/float64(p.Profile.KVTokens))
+		}
+	}
+	n := len(p.ready)
+	fewer := max(n-1, p.floor)
+	grows, shrinks := peak > t.up || t.growsAtUp && peak == t.up, peak < t.down || t.shrinksAtDown && peak == t.down
+	switch {
+	case grows:
+		return n + 1
+	case !shrinks:
+		return 0
+	case fewer < n && peak*float64(n)/float64(fewer) >= t.up: // the smaller pool would grow again
+		return n
+	}
+	return fewer
+}
+
+// wishForLatency asks for more if every instance exceeds one limit, and for less if each could take its share
+// of another's load.
+func (p *plannedPool) wishForLatency() int {
+	n := len(p.ready)
+	crowding := float64(n) / float64(max(n-1, 1))
+	sensitivity := float64(p.settings.LoadScalingDownSensitivity) / 100
+	ttftMs, itlMs := *p.settings.TTFTMs, *p.settings.ITLMs
+	missesTTFT, missesITL := p.Job != Decode, p.Job != Prefill
+	hasRoom := true
+	for i := range p.ready {
+		in := &p.ready[i]
+		running, decodes := p.decodes(in)
+		if p.Job != Decode {
+			queued := float64(in.WaitingTokens)
+			missesTTFT = missesTTFT && p.nextTTFTMs(queued, running) > ttftMs
+			ownMs := p.nextTTFTMs(0, decodes.times(crowding))
+			waitMs := p.nextTTFTMs(float64(queued*crowding), decodes.times(crowding)) - ownMs
+			hasRoom = hasRoom && waitMs < (ttftMs-ownMs)*sensitivity
+		}
+		if p.Job != Prefill {
+			missesITL = missesITL && p.nextITLMs(decodes) > itlMs
+			crowded := p.allRequests(in).times(crowding)
+			hasRoom = hasRoom && crowded.tokens < float64(p.Profile.KVTokens) && p.nextITLMs(crowded) < itlMs*sensitivity
+		}
+	}
+	switch {
+	case missesTTFT || missesITL:
+		return n + 1
+	case hasRoom:
+		return max(n-1, p.floor)
+	}
+	return 0
+}
