@@ -139,6 +139,9 @@ func (c *Config) Resolve() error {
 		p.Add(invalid.In("trace", c.Trace.Validate()))
 	}
 	p.Add(invalid.In("trace", c.Trace.checkImages()))
+	if n := c.Arrival.MaxInFlight; n != nil && c.wrote("arrival.mode") {
+		p.Check(c.Arrival.Mode != workload.ModeTrace, "arrival.max_in_flight", *n, "nothing with mode trace (recorded times); a concurrency limit needs mode concurrency")
+	}
 	c.Arrival.ImplyMode()
 	if c.repeatsThinkTimes() {
 		c.Arrival.ThinkSpread = cmp.Or(c.Arrival.ThinkSpread, new(defaultThinkSpread))

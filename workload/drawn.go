@@ -21,7 +21,9 @@ func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 
 // Capped reports whether tasks arrive at a drawn rate and then wait for one of a limited number of
 // slots, as with --request-rate and --max-concurrency of vllm bench serve.
-func (s Settings) Capped() bool { return s.Mode == ModeConcurrency && s.DrawnArrivals() != nil }
+func (s Settings) Capped() bool {
+	return (s.Mode == ModeConcurrency || s.MaxInFlight != nil) && s.DrawnArrivals() != nil
+}
 
 // checkDrawn checks the process and refuses settings that need recorded times.
 func (s Settings) checkDrawn(p *setting.Problems) {

@@ -41,7 +41,7 @@ type Settings struct {
 	// A task keeps its slot from its start until its last node has ended, pauses included. Parallel
 	// calls of one task share the slot.
 	Concurrency *int `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"mode concurrency: concurrent tasks; with a rate, the most that run at once"`
-	MaxInFlight *int `yaml:"max_in_flight,omitempty" json:"max_in_flight,omitempty" doc:"alias of concurrency"`
+	MaxInFlight *int `yaml:"max_in_flight,omitempty" json:"max_in_flight,omitempty" doc:"alias of concurrency that selects mode concurrency"`
 
 	// Users selects mode concurrency. [Steady] chooses the rest of its settings.
 	Users *int `yaml:"users,omitempty" json:"users,omitempty" doc:"number of users who each run one task after another, with think times; profile and metrics then default to a warm-up and a window that suit the trace"`
@@ -86,9 +86,9 @@ func (s Settings) Validate() error {
 	return p.Err()
 }
 
-// ImplyMode selects mode concurrency if Users is set, because users are always a closed loop.
+// ImplyMode selects mode concurrency if Users or MaxInFlight is set, whose closed loop needs no other key.
 func (s *Settings) ImplyMode() {
-	if s.Users != nil && s.Mode == ModeTrace {
+	if cmp.Or(s.Users, s.MaxInFlight) != nil && s.Mode == ModeTrace {
 		s.Mode = ModeConcurrency
 	}
 }
@@ -98,12 +98,8 @@ func (s Settings) checkTimes(p *setting.Problems) {
 	p.Check(s.Speedup > 0 && finite(s.Speedup), "speedup", s.Speedup, "a finite number above 0")
 	p.Check(s.Origin == OriginFirst || s.Origin == OriginRecorded, "origin", s.Origin, "one of first, recorded")
 	p.Check(s.Turns == TurnsAfterPrevious || s.Turns == TurnsRecorded, "turns", s.Turns, "one of after_previous, recorded")
-	const want = "nothing with mode trace (recorded times); a concurrency limit needs mode concurrency"
 	if s.Concurrency != nil {
-		p.Check(false, "concurrency", *s.Concurrency, want)
-	}
-	if s.MaxInFlight != nil {
-		p.Check(false, "max_in_flight", *s.MaxInFlight, want)
+		p.Check(false, "concurrency", *s.Concurrency, "nothing with mode trace (recorded times); a concurrency limit needs mode concurrency")
 	}
 }
 

@@ -10,21 +10,35 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// foreignFlags pairs our flags with their names in the benchmarks of vLLM and SGLang, in AIPerf and in Kubernetes.
+// foreignFlags pairs our flags with their names in the benchmarks of vLLM and SGLang, in AIPerf, in Kubernetes
+// and in NVIDIA Dynamo's replay.
 var foreignFlags = []struct{ ours, theirs string }{
-	{"rate", "request-rate qps rps"},
-	{"concurrency", "max-concurrency"},
+	{"rate", "request-rate qps rps arrival-interval-ms"},
+	{"concurrency", "max-concurrency replay-concurrency max-in-flight"},
 	{"limit", "num-prompts num-requests request-count"},
 	{"input", "isl input-len random-input-len input-tokens synthetic-input-tokens-mean"},
 	{"output", "osl output-len random-output-len output-tokens output-tokens-mean"},
-	{"instances", "replicas num-replicas num-instances"},
-	{"slo", "goodput sla ttft tpot"},
-	{"tp", "tp-size"},
-	{"model", "model-path"},
-	{"engine", "backend"},
+	{"instances", "replicas num-replicas num-instances num-workers"},
+	{"slo", "goodput sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms"},
+	{"tp", "tp-size aic-tp-size"},
+	{"model", "model-path aic-model-path"},
+	{"engine", "backend aic-backend"},
 	{"trace", "dataset-path"},
 	{"max-gpus", "gpus num-gpus total-gpus"},
-	{"gpu", "gpus num-gpus gpu-type"},
+	{"gpu", "gpus num-gpus gpu-type aic-system"},
+	{"speedup", "arrival-speedup-ratio"},
+	{"router", "router-mode"},
+	{"format", "trace-format"},
+	{"block-size", "trace-block-size"},
+	{"out", "report-json report-jsonl"},
+}
+
+// replayKeys holds the assignments for the flags of Dynamo's replay for which Reprise has only keys.
+var replayKeys = map[string]string{
+	"num-prefill-workers": "cluster.prefill.num_instances=N", "num-decode-workers": "cluster.decode.num_instances=N",
+	"prefill-engine-args": "cluster.prefill.engine.KEY=VALUE", "decode-engine-args": "cluster.decode.engine.KEY=VALUE",
+	"extra-engine-args": "engine.KEY=VALUE", "router-config": "cluster.router.KEY=VALUE",
+	"planner-config": "cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "max-sim-time-seconds": "limits.max_sim_time_ms=MS",
 }
 
 // ourFlag returns the command's flag for the unknown one of an error, or nil.

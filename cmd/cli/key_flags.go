@@ -158,13 +158,16 @@ func (f *keyFlags) define(flags *pflag.FlagSet, list []keyFlag) {
 	}
 }
 
-// suggestKey says how to give an unknown flag that a server has.
+// suggestKey says how to give an unknown flag that a server or Dynamo's replay has.
 func suggestKey(err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err
 	}
 	name := unknown.GetSpecifiedName()
+	if assignment := replayKeys[strings.ReplaceAll(name, "_", "-")]; assignment != "" {
+		return fmt.Errorf("%w: want --set %s", err, assignment)
+	}
 	if key := cmp.Or(servercmd.Key("vllm", name), servercmd.Key("sglang", name)); key != "" {
 		return fmt.Errorf("%w: give it inside --server-command, or use --set %s=VALUE", err, key)
 	}

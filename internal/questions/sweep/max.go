@@ -122,7 +122,9 @@ func (l *Lab) prepareSearch(base *config.Base, g Grid) error {
 	if err := l.Prepare(base, g.At(1)); err != nil {
 		return err
 	}
-	return CheckSearch(g, base.Written().Arrival.Mode, &l.Target)
+	arrival := base.Written().Arrival
+	arrival.ImplyMode()
+	return CheckSearch(g, arrival.Mode, &l.Target)
 }
 
 // CheckSearch refuses a search that cannot end: without a bound on latencies, a closed loop passes at any size.
