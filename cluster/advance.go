@@ -191,7 +191,9 @@ func (in *Instance) runScheduler(untilMs float64) {
 	t.due = false
 	for in.inbound.inbox.nextMs() <= t.nowMs {
 		in.dropPlanForArrival()
-		in.rank.Submit(&in.inbound.inbox.pop().request)
+		r := &in.inbound.inbox.pop().request
+		in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
+		in.rank.Submit(r)
 	}
 	for in.err == nil && !t.full() {
 		if in.commitStretch(untilMs) {

@@ -28,11 +28,17 @@ func (in *Instance) applyEffects(nowMs float64) {
 		}
 		switch e.Kind {
 		case engine.Admitted:
+			in.waiting.remove(e.Row)
 			row.Admit(nowMs, e.N)
 			in.tiers.recordAdmission(e.Row, row, in.blockSize)
 			in.notify(routing.Admission, e.Kind, e.Row)
 		case engine.Preempted:
 			row.Preemptions++
+			in.noteWaiting(e.Row, waitingPrompt{row.InputTokens, in.role == metrics.DecodePool})
+		case engine.Reserved:
+			in.noteWaiting(e.Row, waitingPrompt{row.InputTokens, true})
+		case engine.Held:
+			in.waiting.remove(e.Row)
 		case engine.First:
 			row.First(e.Pass, &in.timeline.log)
 			in.notify(routing.FirstToken, e.Kind, e.Row)
@@ -54,6 +60,7 @@ func (in *Instance) applyEffects(nowMs float64) {
 // request only leaves this instance, and only the placement is told.
 func (in *Instance) end(n int32, status metrics.Status, reason string, atMs float64) {
 	in.tiers.creditStore(n, nil) // forget its prefetch from the shared store
+	in.waiting.remove(n)
 	row := in.ledger.Row(n)
 	if row.Status != metrics.Open || status == metrics.Open { // it has ended in the pair's other pool, or will be retried
 		in.notify(routing.Ends, engine.Finished, n)

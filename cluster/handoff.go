@@ -59,6 +59,7 @@ func (in *Instance) reserve(r *engine.Request, nowMs float64) {
 		return
 	}
 	in.handoff.reserving++
+	in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
 }
 

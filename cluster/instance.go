@@ -46,10 +46,11 @@ type Instance struct {
 
 	// Measuring.
 	reporter passReporter
-	parts    *partsMeter  // splits latencies by cause; nil unless MeasureParts was called
-	scaling  scalingMeter // what scaling policies see
-	sampled  busyMeter    // busy time since the last sample
-	gaps     metrics.Gaps // inter-token latencies
+	parts    *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
+	scaling  scalingMeter   // what scaling policies see
+	waiting  waitingPrompts // the waiting prompts, for the same policies
+	sampled  busyMeter      // busy time since the last sample
+	gaps     metrics.Gaps   // inter-token latencies
 
 	// What the engine has reported last, and what waits to be passed on.
 	pass       engine.Pass

@@ -14,7 +14,7 @@ type PassObserver interface {
 	Passes(in *Instance, first *latency.Pass, startMs float64, ends []float64)
 }
 
-// passReporter reports an instance's passes to its observer.
+// passReporter reports an instance's passes to its observer and its scaling policy.
 type passReporter struct {
 	observer  PassObserver // may be nil
 	preempted int          // requests preempted since the last pass
@@ -23,6 +23,11 @@ type passReporter struct {
 
 // report reports back-to-back passes that begin at startMs.
 func (r *passReporter) report(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64) {
+	if in.life.hasScaler() {
+		_, work := busiest(first, peers)
+		in.scaling.pass = *work
+		in.scaling.pass.Advance(int64(len(ends) - 1))
+	}
 	if r.observer != nil {
 		_, work := busiest(first, peers)
 		r.observer.Passes(in, work, startMs, ends)
@@ -31,7 +36,7 @@ func (r *passReporter) report(in *Instance, first *latency.Pass, peers []latency
 
 // reportPass reports the last pass of the timeline.
 func (r *passReporter) reportPass(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64) {
-	if r.observer != nil {
+	if r.observer != nil || in.life.hasScaler() {
 		r.oneEnd[0] = in.timeline.endMs
 		r.report(in, first, peers, startMs, r.oneEnd[:])
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster/internal/handoff"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -33,6 +34,7 @@ func (f *Fleet) takeSnapshot(s *scaler) {
 	s.snapshot.AtMs = f.nowMs
 	for i, p := range s.pools {
 		seen := &s.snapshot.Pools[i]
+		seen.Profile = p.gauge.Profile
 		seen.Queued = p.Kept()
 		seen.Instances = seen.Instances[:0]
 		incoming := p.incoming()
@@ -68,7 +70,8 @@ func (p *managedPool) incoming() map[int32]int {
 type scalingMeter struct {
 	traffic fleet.Traffic // the requests that have ended here
 	busy    busyMeter
-	leftMs  float64 // when an admitted request last left
+	pass    latency.Pass // the last that was scheduled
+	leftMs  float64      // when an admitted request last left
 }
 
 // snapshot returns an instance's state for a policy and begins the next window.
@@ -80,10 +83,17 @@ func (p *managedPool) snapshot(in *Instance, incoming int) fleet.Instance {
 		KVUsage: float64(l.BlocksUsed) / float64(max(l.BlocksTotal, 1)),
 		Busy:    in.scaling.busy.read(&in.timeline, nowMs),
 	}
+	if in.timeline.inFlight() > 0 {
+		s.Pass = in.scaling.pass
+		s.Pass.Routed = nil // its storage is reused
+	}
+	inboundTokens := int64(l.PrefillTokens - in.rank.Load().PrefillTokens)
 	if p.role == metrics.DecodePool {
 		s.Incoming = min(incoming, l.Waiting)
 		s.Reserved = max(l.Waiting-in.handoff.reserving, s.Incoming)
+		s.ReservedTokens = in.waiting.reservedTokens + inboundTokens
 	}
+	s.WaitingTokens = in.waiting.tokens + inboundTokens - s.ReservedTokens
 	return s
 }
 

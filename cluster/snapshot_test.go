@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -62,4 +65,64 @@ func TestAPolicyCountsThePassesAndTokensOfSpeculation(t *testing.T) {
 	c, b := p.snapshots[0].Traffic.Completed[0], p.rows[0].Bursts
 	expect.Same(t, "a pass yields one token and the accepted drafts", c.DecodeTokens-c.DecodePasses, b.Accepted)
 	expect.Same(t, "passes of 10 ms", c.DecodePasses*10, p.rows[0].LastMs-100)
+}
+
+func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
+	r := newRig(1)
+	r.engine.MaxNumSeqs = 1
+	r.schedule = []fleet.Step{{AtMs: 50, Target: 1}, {AtMs: 155, Target: 1}, {AtMs: 5000, Target: 1}}
+	r.withoutTokens = true
+	for _, singly := range []bool{false, true} {
+		r.equip = func(e *cluster.Equipment) { e.Singly = singly }
+		var got []string
+		for _, s := range r.play(t, "0:32/20@1 0:48/2@1 152:7/2 9000:1/1").snapshots {
+			in := s.Pools[0].Instances[0]
+			got = append(got, fmt.Sprint(in.Pass.PrefillNew, "/", in.Pass.DecodeContext, "/", in.WaitingTokens))
+		}
+		// The sixth decode runs from 150 to 160 ms. The second prompt is mostly cached by then, and the third has
+		// not reached the engine.
+		expect.Same(t, singly, got, "[32/0/48 0/38/55 0/0/0]")
+	}
+}
+
+func TestADecodeInstanceShowsWhichPromptsHaveTheirBlocks(t *testing.T) {
+	r := newRig(1)
+	r.engine.Backend = "sglang" // it reserves before the prefill
+	r.pair = pairRig(1).pair
+	r.schedule = []fleet.Step{{AtMs: 50, Target: 1}, {AtMs: 5000, Target: 1}}
+	var got []string
+	for _, s := range r.play(t, "0:900/2 0:800/2 9000:1/1").snapshots {
+		if p := s.Pools[0]; p.Job == fleet.Decode {
+			got = append(got, fmt.Sprint(p.Instances[0].ReservedTokens, "/", p.Instances[0].WaitingTokens))
+		}
+	}
+	expect.Same(t, "only one fits into 1,600 tokens", got, "[900/800 0/0]")
+}
+
+func TestWaitingTokensFollowTheWaitingRequests(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := newRig(2)
+		r.engine.Backend = rapid.SampledFrom([]string{"vllm", "sglang"}).Draw(t, "backend")
+		r.engine.NumGPUBlocks = rapid.IntRange(9, 20).Draw(t, "blocks") // so that requests are preempted
+		if rapid.Bool().Draw(t, "pair") {
+			r.pair = pairRig(1).pair
+		} else if rapid.Bool().Draw(t, "crash") {
+			r.faults = []fleet.Fault{fault(fleet.Crash, 0, 300, 200)}
+		}
+		for ms := 33.0; ms < 3000; ms += 70 {
+			r.schedule = append(r.schedule, fleet.Step{AtMs: ms, Target: 2})
+		}
+		calls := ""
+		for i := range 12 {
+			calls += fmt.Sprintf("%d:40/%d ", 20*i, rapid.IntRange(1, 70).Draw(t, "output"))
+		}
+		for _, s := range r.play(t, calls).snapshots {
+			for _, in := range s.Pools[0].Instances {
+				least, resumes := 40*int64(in.Waiting-in.Reserved), r.faults != nil // a resumed prompt is longer
+				if in.ReservedTokens != 40*int64(in.Reserved) || in.WaitingTokens < least || in.WaitingTokens > least && (!resumes || least == 0) {
+					t.Fatalf("%s pool at %v ms: %+v", s.Pools[0].Job, s.AtMs, in)
+				}
+			}
+		}
+	})
 }
