@@ -36,9 +36,11 @@ func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
 	r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number: "+followAutoscaler+".", where)
 	k := &r.c.Cluster
 	ownPools := p.Role == "" && (k.Buckets != nil || k.paired())
-	if k.Scaling.Policy != fleet.None || ownPools {
+	// One Planner sizes all pools, so a policy for any of them replaces it.
+	if k.Scaling.Policy != fleet.None || ownPools || a.IsPlanner && scales(r.c.pools(), scalingKey) {
 		return
 	}
+	r.sharesAutoscaler = a.IsPlanner
 	for _, s := range a.Settings {
 		r.add(i, a.At, s)
 	}
@@ -64,8 +66,9 @@ func (s servers) yieldAutoscaler(assigned string) {
 	if i < 0 || s.command == nil {
 		return
 	}
+	isShared := s.c.Cluster.Scaling.Policy == "planner"
 	for _, key := range s.record().Keys {
-		ofOtherPool := i > 0 && !keys.Within(key, "cluster."+poolRoles[i])
+		ofOtherPool := i > 0 && !isShared && !keys.Within(key, "cluster."+poolRoles[i])
 		if strings.Contains(key, ".scaling.") && key != assigned && !ofOtherPool {
 			s.c.reading.Forget(key)
 			s.c.reset(key)

@@ -175,6 +175,9 @@ func (c *Config) checkFleet() error {
 	for _, one := range c.pools() {
 		s := &one.Cluster.Scaling
 		errs = append(errs, one.rename(invalid.In("cluster.scaling", s.Validate(s.Policy))))
+		if one.isPlanned() {
+			errs = append(errs, one.checkPlanned(c.pools()))
+		}
 	}
 	return distinct(errs)
 }

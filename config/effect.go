@@ -104,6 +104,9 @@ func (p *pool) unread(key string) string {
 	case "global_router", "on_unroutable":
 		return p.unreadOfBuckets(first)
 	case "scaling":
+		if p.isPlanned() {
+			return cmp.Or(p.unreadOfScaling(first), p.unreadOfPlanner(name))
+		}
 		return cmp.Or(p.unreadOfScaling(first), when(p.Cluster.Scaling.Min > 0 && (name == "hpa.polling_interval" || name == "hpa.cooldown_period"), minNotZero))
 	case "cache", "meta_store":
 		return p.unreadOfCache(name)

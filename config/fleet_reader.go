@@ -43,6 +43,8 @@ type fleetReader struct {
 	settings [][]servercmd.Setting // server settings of each pool, by their common keys; Flag names the origin
 	gaps     []servercmd.Gap
 	record   rundir.ServerCommand
+
+	sharesAutoscaler bool // otherwise each pool has its own
 }
 
 func (s servers) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
@@ -349,7 +351,7 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 	})
 	key := s.Key
 	switch own := poolKey(r.fleet.Pools[pool].Role, key); {
-	case key == countKey, keys.Within(key, "cluster.scaling"): // each pool has its own autoscaler
+	case key == countKey, keys.Within(key, "cluster.scaling") && !r.sharesAutoscaler:
 		key = own
 	case !differs, r.overridden(key):
 	case own != key:

@@ -83,11 +83,12 @@ func checkSize(pools []*pool, sized, instances int) error {
 }
 
 // startAtMinimum starts each pool that scales with at least cluster.scaling.min instances, unless the user
-// has given it a size. A deployment's replicas are no such size, because its autoscaler owns them.
+// has given it a size. A deployment's replicas are no such size, because its autoscaler owns them. Under the
+// Planner, every pool starts with at least its min_endpoint.
 func (c *Config) startAtMinimum() {
 	for _, p := range c.pools() {
-		scaling := &p.Cluster.Scaling
-		isBelow := scaling.Policy != fleet.None && p.size < scaling.Min && scaling.Min <= fleet.MaxTarget
+		fewest := p.fewest()
+		isBelow := p.Cluster.Scaling.Policy != fleet.None && p.size < fewest && fewest <= fleet.MaxTarget
 		key := p.section() + ".num_instances"
 		size, _ := keys.Lookup(c, key)
 		if !isBelow || size.Kind() != reflect.Pointer { // a bucket must state its size
@@ -95,8 +96,8 @@ func (c *Config) startAtMinimum() {
 		}
 		read := c.servers().record()
 		deployed := c.serverText.deployment != nil && read != nil && slices.Contains(read.Keys, key)
-		if size.IsNil() || deployed {
-			size.Set(reflect.ValueOf(new(scaling.Min)))
+		if size.IsNil() || deployed || p.isPlanned() {
+			size.Set(reflect.ValueOf(&fewest))
 		}
 	}
 }

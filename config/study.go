@@ -93,6 +93,8 @@ func (c *Config) checkStudy() error {
 		p.Check(false, "arrival.users", *n, "nothing: a constant number of users needs the same fleet at all times, which reprise recommend finds")
 		return p.Err()
 	}
+	first := c.pools()[0]
+	p.Check(!first.isPlanned() || first.job == metrics.Aggregated, first.keyOf(scalingKey), "planner", "another policy: the Planner cannot size one pool while the other is fixed; reprise sweep compares it with fixed fleets")
 	p.Check(!c.Trace.assumed(), "trace.input", "set", "a trace: assumed traffic needs the same fleet at all times, which reprise recommend finds")
 	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
 	for _, path := range c.Trace.Path {

@@ -83,20 +83,23 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 			wishes[i] = pool.wishForLoad()
 		}
 	}
+	// While an instance drains, Dynamo's Kubernetes connector reports no starts, and only a forecast can act.
+	drains, forecastDecides := draining != sizes{}, forecastIsDue && !p.scalesByLoad()
 	switch {
-	case draining != sizes{}: // the Kubernetes connector changes nothing while pods terminate
+	case drains && !forecastDecides:
 		p.proposed = cut{}
-	case starting == sizes{}:
+	case drains || starting == sizes{}:
 		p.proposed = cut{}
-		granted := p.resize(ready, wishes.or(ready))
-		copy(targets, granted[:])
-	case forecastIsDue || p.scalesByLoad():
+		if granted := p.resize(ready, wishes.or(ready)); granted != ready {
+			copy(targets, granted[:])
+		}
+	case forecastDecides || p.scalesByLoad():
 		p.cancelStarts(ready, starting, wishes, targets)
 	}
 	return s.AtMs + p.FirstMs()
 }
 
-// resize returns the sizes for a fleet in which no instance starts or drains.
+// resize returns the sizes that the wishes and the budget give a fleet without starts.
 func (p *dynamoPlanner) resize(ready, wanted sizes) sizes {
 	if lifted := wanted.atLeast(p.bound); lifted != wanted || !p.scalesByLoad() {
 		wanted = p.fit(ready, lifted)

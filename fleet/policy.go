@@ -25,7 +25,8 @@ type Policy interface {
 	// Tick sets targets[i] to the number of ready and starting instances that s.Pools[i]
 	// should have; on entry it is the present number. It returns the time of the next
 	// tick. A time not after s.AtMs, such as [Never], ends the ticks; a time that is not
-	// finite fails the run. s must not be kept. A run keeps each target between min and max.
+	// finite fails the run. s must not be kept. A run keeps each target between min and max,
+	// except those of the policy planner.
 	Tick(s *Snapshot, targets []int) (nextMs float64)
 }
 

@@ -6,6 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// planner is the policy that sizes a prefill and a decode pool together. The configuration gives both the same one.
+const planner = "planner"
+
 // bounded keeps the targets of a pool's scaling policy between cluster.scaling.min and max.
 type bounded struct {
 	fleet.Policy
@@ -17,9 +20,9 @@ type bounded struct {
 }
 
 // withBounds returns the policy of a pool within that pool's bounds. A schedule has none, because it refuses
-// targets outside them before the run.
+// targets outside them before the run, and the Planner has its own floors and budget.
 func withBounds(policy fleet.Policy, p *Pool) fleet.Policy {
-	if _, ok := policy.(*fleet.Schedule); ok && p.Scaling.Policy == "schedule" {
+	if _, ok := policy.(*fleet.Schedule); ok && p.Scaling.Policy == "schedule" || p.Scaling.Policy == planner {
 		return policy
 	}
 	return &bounded{Policy: policy, name: p.Scaling.Policy, least: p.Scaling.Min, most: p.Scaling.MostUnder(p.Scaling.Policy, p.Instances)}

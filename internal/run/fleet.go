@@ -29,6 +29,11 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 	f = &fleetRun{plan: p, pools: p.PoolInfos()}
 	for i := range p.Pools {
 		scaling := &p.Pools[i].Scaling
+		if scaling.Policy == planner && p.Pools[i].Role == metrics.DecodePool { // it shares that of the prefill pool
+			shared := &f.scalers[len(f.scalers)-1]
+			shared.Pools = append(shared.Pools, i)
+			continue
+		}
 		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: p.SLA}
 		if router := &p.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
 			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(p.Pools[i].Engine.DPSize)

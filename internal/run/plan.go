@@ -149,6 +149,7 @@ func (p *Plan) PoolInfos() (infos []fleet.PoolInfo) {
 			Bucket: p.Buckets[pool.Bucket].Name, Job: fleet.Job(pool.Role.String()), Initial: pool.Instances,
 			MaxSeqs: min(pool.Engine.MaxNumSeqs, math.MaxInt32) * pool.Engine.DPSize,
 			Scaled:  pool.Scaling.Policy != fleet.None, GPUs: int(pool.GPUs()), USDPerGPUHour: pool.USDPerGPUHour,
+			ContextTokens: pool.contextTokens(),
 		})
 	}
 	return infos

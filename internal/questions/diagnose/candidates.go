@@ -234,6 +234,10 @@ func (p *pool) sizes() (list []candidate) {
 		counts = append(counts, p.peak)
 	}
 	for _, n := range counts {
+		if p.Scaling.Policy == "planner" {
+			list = append(list, p.plannerFloor(n))
+			continue
+		}
 		c := change(set(p.key(tunable.Instances), n))
 		if p.scales() {
 			c.settings = append(c.settings, set(p.key("cluster.scaling.min"), n))
@@ -244,6 +248,17 @@ func (p *pool) sizes() (list []candidate) {
 		list = append(list, c)
 	}
 	return list
+}
+
+// plannerFloor makes Dynamo's Planner keep n instances, and adds those beyond the peak to its budget.
+func (p *pool) plannerFloor(n int) candidate {
+	const section = "cluster.scaling.planner."
+	role := map[metrics.Pool]string{metrics.PrefillPool: "prefill_", metrics.DecodePool: "decode_"}[p.Role]
+	c := change(set(section+role+"min_endpoint", n))
+	if budget := p.Scaling.Planner.MaxGPUBudget; budget >= 0 && n > p.peak {
+		c.settings = append(c.settings, set(section+"max_gpu_budget", budget+(n-p.peak)*int(p.GPUs())))
+	}
+	return c
 }
 
 // rebalance moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among those

@@ -251,7 +251,7 @@ func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	f.Add(example(f, "kubernetes.yaml"))
 	f.Add(example(f, "compose.yaml"))
-	for _, name := range []string{"kubernetes.txt", "compose.txt"} {
+	for _, name := range []string{"kubernetes.txt", "compose.txt", "planner.txt"} {
 		text, _ := os.ReadFile(filepath.Join("testdata", name))
 		for _, scenario := range strings.Split(string(text), "\nread\n")[1:] {
 			input, _, _ := strings.Cut(scenario, "\n----\n")

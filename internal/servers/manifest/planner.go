@@ -1,10 +1,13 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
@@ -47,9 +50,39 @@ func (d *Deployment) findPlanner(all *objects, chosen, servers []*container) {
 		return
 	}
 	d.containers = append(d.containers, planners...)
-	a := &Autoscaler{At: at(planners[0].node), IsPlanner: true, NotModelled: errors.New("NVIDIA Dynamo's Planner is not modelled")}
-	for _, site := range d.Sites {
+	config, err := planners[0].plannerConfig()
+	if config.Get("advisory").Bool() { // it only logs its decisions
+		d.Unread.add(false, "the advisory Planner")
+		return
+	}
+	if len(planners) > 1 || standsApart && len(chosen) < len(servers) {
+		err = errors.New("the files do not show which servers it scales")
+	}
+	a := &Autoscaler{At: at(planners[0].node), IsPlanner: true}
+	var pools []fleet.PoolInfo
+	for i, site := range d.Sites {
+		err = cmp.Or(err, site.plannerObstacle())
+		pools = append(pools, fleet.PoolInfo{Job: cmp.Or(fleet.Job(d.Pools[i].Role), fleet.Aggregated), GPUs: d.Pools[i].Command().GPUs()})
 		site.Autoscaled = true
 		site.Autoscaler = a
 	}
+	if err == nil {
+		a.Settings, err = translatePlanner(config, pools)
+	}
+	if err != nil {
+		a.NotModelled = fmt.Errorf("it is Dynamo's Planner, and %w", err)
+	}
+}
+
+// plannerObstacle says why a Planner is not simulated for the servers of a site, or returns nil.
+func (s *Site) plannerObstacle() error {
+	switch w := s.workloads[0]; {
+	case s.Autoscaled:
+		return errors.New("its servers have another autoscaler too")
+	case len(s.workloads) > 1 || w.copies > 1:
+		return errors.New("its replicas are not single servers of one object")
+	case w.command().Ranks() > 1:
+		return errors.New("it is not simulated for data-parallel ranks (engine.dp_size)")
+	}
+	return nil
 }

@@ -1,0 +1,75 @@
+package config
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// isPlanned reports whether NVIDIA Dynamo's Planner sizes the pool.
+func (p *pool) isPlanned() bool { return p.Cluster.Scaling.Policy == "planner" }
+
+// fewest returns the smallest size at which the pool's autoscaler keeps it.
+func (p *pool) fewest() int {
+	s := &p.Cluster.Scaling
+	if !p.isPlanned() {
+		return s.Min
+	}
+	own := map[metrics.Pool]*int{metrics.PrefillPool: s.Planner.PrefillMinEndpoint, metrics.DecodePool: s.Planner.DecodeMinEndpoint}
+	return optional.Or(own[p.job], s.Planner.MinEndpoint)
+}
+
+// checkPlanned refuses a pool that one Planner cannot size together with the others of its bucket.
+func (p *pool) checkPlanned(pools []*pool) error {
+	var problems setting.Problems
+	problems.Check(p.Engine.DPSize <= 1, p.keyOf("engine.dp_size"), p.Engine.DPSize, "1 with the policy planner, which is not simulated for data-parallel ranks")
+	for _, other := range pools {
+		if other.bucket != p.bucket {
+			continue
+		}
+		const both = ", because one Planner sizes the prefill and the decode pool"
+		problems.Check(other.isPlanned(), other.keyOf(scalingKey), other.Cluster.Scaling.Policy, "planner"+both)
+		for _, name := range keys.Diff(&other.Cluster.Scaling.Planner, &p.Cluster.Scaling.Planner) {
+			key := "cluster.scaling.planner." + name
+			problems.Check(p.keyOf(key) == key, p.keyOf(key), "differs from the other pool's", "it in "+key+both)
+		}
+	}
+	return problems.Err()
+}
+
+// unreadOfPlanner says why the pool's Planner does not read a key of cluster.scaling.
+func (p *pool) unreadOfPlanner(name string) string {
+	s := &p.Cluster.Scaling.Planner
+	unless := func(target string) string {
+		return when(s.OptimizationTarget != target, "the Planner ignores it unless its optimization_target is "+target)
+	}
+	unpaired := when(p.job == metrics.Aggregated, "the fleet is not disaggregated")
+	switch strings.TrimPrefix(name, "planner.") {
+	case "min", "max":
+		return "the Planner has min_endpoint and max_gpu_budget instead"
+	case "min_endpoint":
+		return when(unpaired == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil, "both pools have their own")
+	case "prefill_min_endpoint", "decode_min_endpoint":
+		return unpaired
+	case "prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens":
+		return cmp.Or(unless("load"), unpaired)
+	case "decode_scale_up_kv_rate", "decode_scale_down_kv_rate":
+		return unless("load")
+	case "ttft_ms": // a deployment sets both limits, also if its files have none
+		return when(!p.ofServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs, unless("sla"))
+	case "itl_ms":
+		return when(!p.ofServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs, unless("sla"))
+	case "enable_throughput_scaling", "enable_load_scaling":
+		return unless("sla")
+	case "throughput_adjustment_interval_seconds", "max_throughput_scaling_replicas", "load_predictor":
+		return cmp.Or(unless("sla"), when(!s.EnableThroughputScaling, "the Planner's enable_throughput_scaling is false"))
+	case "load_scaling_down_sensitivity":
+		return cmp.Or(unless("sla"), when(!s.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
+	}
+	return ""
+}

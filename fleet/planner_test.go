@@ -1,0 +1,78 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// The package conformance compares the decisions with those of the real Planner. These tests cover what its
+// recordings lack.
+
+// decide runs one decision for a pair with 2 GPUs for each instance. queued is the prompt tokens at each prefill instance.
+func decide(t *testing.T, change func(*Planner), prefill, decode int, queued int64) (targets []int, found metrics.Findings) {
+	setup := Setup{Settings: Defaults(), All: []PoolInfo{{Job: Prefill, GPUs: 2, ContextTokens: 100}, {Job: Decode, GPUs: 2}}}
+	change(&setup.Planner)
+	policy, err := New("planner", setup)
+	expect.NoError(t, err)
+	profile := &Profile{KVTokens: 100}
+	targets = []int{prefill, decode}
+	policy.Tick(&Snapshot{Pools: []Pool{
+		{PoolInfo: setup.All[0], Profile: profile, Instances: slices.Repeat([]Instance{{WaitingTokens: queued}}, prefill)},
+		{PoolInfo: setup.All[1], Profile: profile, Instances: slices.Repeat([]Instance{{ReservedTokens: 80}}, decode)},
+	}}, targets)
+	return targets, policy.(Reporter).Findings()
+}
+
+func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
+	for _, c := range []struct {
+		prefill, decode int
+		queued          int64
+		want, finding   string
+	}{
+		{2, 1, 100, "[3 1]", ""},
+		{3, 1, 50, "[3 1]", ""},
+		{3, 1, 100, "[3 1]", "policy_bounded*wanted 10 GPUs*budget is 8*max_gpu_budget"},
+		{4, 4, 50, "[2 2]", "policy_bounded*initial fleet of 16 GPUs*max_gpu_budget"},
+	} {
+		targets, found := decide(t, func(*Planner) {}, c.prefill, c.decode, c.queued)
+		expect.Same(t, c, targets, c.want)
+		text := ""
+		for _, f := range found {
+			text += fmt.Sprint(f.Code, f.Text)
+		}
+		expect.Says(t, c, text, c.finding)
+	}
+}
+
+func TestThePlannerRestoresAPoolThatFaultsHaveTakenBelowItsFloor(t *testing.T) {
+	targets, _ := decide(t, func(*Planner) {}, 1, 0, 50)
+	expect.Same(t, "an empty pool", targets, "[1 1]")
+	targets, _ = decide(t, func(p *Planner) { p.DecodeMinEndpoint = new(2) }, 3, 1, 50)
+	expect.Same(t, "at the other pool's cost", targets, "[2 2]")
+}
+
+// lastPass is a model that keeps the pass that it has priced last.
+type lastPass struct {
+	latency.Fixed
+	pass latency.Pass
+}
+
+func (m *lastPass) Cost(p *latency.Pass) (latency.Duration, error) {
+	m.pass = *p
+	return latency.Duration{}, nil
+}
+
+func TestThePlannerPricesPromptTokensAsPromptsOfTheMeanLength(t *testing.T) {
+	m := new(lastPass)
+	p := plannedPool{Pool: &Pool{Profile: &Profile{Model: m, Ranks: 1}}, traffic: &trafficMeans{input: 1000, hitRate: 0.5}}
+	p.passMs(1500, decoding{2, 301})
+	expect.Same(t, "three prompts behind their cached halves", []int64{m.pass.PrefillSeqs, m.pass.PrefillNew, m.pass.PrefillBefore}, "[3 1500 1500]")
+	expect.Same(t, "beside the decodes", []int64{m.pass.DecodeSeqs, m.pass.DecodeContext, m.pass.Sampled}, "[2 301 5]")
+	p.passMs(100, decoding{})
+	expect.Same(t, "a chunk in the middle of the other half", m.pass.PrefillBefore, 700)
+}
