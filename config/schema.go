@@ -94,6 +94,9 @@ func keySchema(k *keys.Key) *schema {
 	for _, word := range k.Enum {
 		s.Enum = append(s.Enum, word)
 	}
+	if s.Enum != nil && k.Optional() {
+		s.Enum = append(s.Enum, nil)
+	}
 	s.Description, s.Default = k.Doc, defaultOf(k)
 	return s
 }

@@ -1,8 +1,10 @@
-# A service of three length buckets. The file has only the cluster, so give the trace and the hardware with flags:
+# A service of three length buckets. The file names no hardware, so give it with flags:
 #
-#   reprise simulate examples/buckets/minimal.yaml --trace examples/mooncake.jsonl.gz --gpu h100-sxm --model llama-3.1-8b
+#   reprise simulate examples/buckets/minimal.yaml --gpu h100-sxm --model llama-3.1-8b
 #
 # To let a busy bucket overflow into the others, add --set cluster.global_router.mode=bucket_score.
+
+trace: {path: ../mooncake.jsonl.gz}
 
 cluster:
   meta_store:

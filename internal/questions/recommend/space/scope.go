@@ -128,6 +128,9 @@ func changesOf(b *config.Base) (paths []string) {
 func (s *Scope) RemovedChanges() (found metrics.Findings) {
 	for _, path := range changesOf(s.Base) {
 		advice := "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
+		if s.Base.Written().Cluster.Scaling.Policy == "planner" {
+			advice = "to size an autoscaled fleet, give reprise sweep the key cluster.scaling.planner.max_gpu_budget as an axis"
+		}
 		if path == "cluster.faults" {
 			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
 		}
