@@ -1,6 +1,7 @@
 package enginelog
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -130,4 +131,27 @@ func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
 		expect.Equal(t, cells, []bool{Is([]byte(table)), Is([]byte(document))}, []bool{want, want})
 	}
 	expect.Same(t, "after a printed file", read(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plain), read(t, plain))
+}
+
+func TestADownloadMayBeEdited(t *testing.T) {
+	var rows, objects []string
+	for line := range strings.Lines(plain) {
+		for _, pod := range []string{"chat-0", "chat-1"} {
+			rows = append(rows, `"`+strings.ReplaceAll(strings.TrimSpace(line), `"`, `""`)+`",`+pod)
+			object, _ := json.Marshal(map[string]string{"line": strings.TrimSpace(line), "pod": pod})
+			objects = append(objects, string(object))
+		}
+	}
+	want := read(t, "@message,@logStream\n"+strings.Join(rows, "\n"))
+	expect.Equal(t, "servers", want.Servers, 2)
+	for _, header := range []string{"@MESSAGE,@LOGSTREAM", "@message, @logStream", "@message,@Log Stream,", "Logs of 2 March\n\n@message,@logStream"} {
+		expect.Same(t, header, read(t, header+"\n"+strings.Join(rows, "\n")), want)
+	}
+	document := "[\n" + strings.Join(objects, ",\n") + "\n]\n"
+	for _, pasted := range []string{document, "```json\n" + document + "```\n", "// from Grafana\n" + document} {
+		expect.Same(t, pasted[:7], read(t, pasted), want)
+	}
+	for _, first := range []string{"Starting, please wait", "    message,"} {
+		expect.Same(t, first, read(t, first+"\n"+plain), read(t, plain))
+	}
 }

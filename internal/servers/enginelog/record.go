@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 // record is a line as a collector stores it, in a JSON object or a row of a table. Its keys are dotted paths.
@@ -114,33 +117,69 @@ func isDownload(head []byte) bool {
 var (
 	// tableHeader matches the first line of a table, after any line in which Excel is told the separator.
 	tableHeader = regexp.MustCompile(`^(?:sep=.\r?\n)?("?@message"?|"?[@\w][\w." -]*(?:([,;\t])"?[@\w][\w." /-]*)+)\r?\n`)
+	// beforeJSON matches the code fences and comments of a pasted document.
+	beforeJSON  = regexp.MustCompile("^(?:\\s*(?:```|//).*\n)*")
 	startOfJSON = regexp.MustCompile(`^\s*(?:\[\s*)?\{`)
 )
 
 // recordsOf yields the records of a table or a JSON document. A text with one on each line is neither.
 func recordsOf(text []byte) iter.Seq[record] {
 	return func(yield func(record) bool) {
-		if header := tableHeader.FindSubmatch(text); header != nil {
-			eachRow(text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ","), yield)
-		} else if start := startOfJSON.Find(text); start != nil && !hasRecordLines(text, len(start)-1) {
-			gjson.ForEachLine(string(text), func(value gjson.Result) bool { return eachObject(value, 0, yield) })
+		document := text[len(beforeJSON.Find(text)):]
+		if !startOfJSON.Match(document) {
+			eachRow(text, yield)
+		} else if !hasRecordLines(document) {
+			gjson.ForEachLine(string(document), func(value gjson.Result) bool { return eachObject(value, 0, yield) })
 		}
 	}
 }
 
-// hasRecordLines reports whether the first object of a text is a record that begins its line, and is whole in it.
-func hasRecordLines(text []byte, first int) bool {
-	line, _, _ := bytes.Cut(text[bytes.LastIndexByte(text[:first], '\n')+1:], []byte("\n"))
+// findTable returns a text from its header on, with the separator, or nil if it is no table. A header below a title,
+// or with other spacing, must name the column of the lines, since any sentence with a comma could pass for one.
+func findTable(text []byte) (fromHeader []byte, separator byte) {
+	if header := tableHeader.FindSubmatch(text); header != nil {
+		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
+	}
+	holdsLines := func(key string) bool { return slices.Contains([]string{"message", "line", "log", "textpayload"}, key) }
+	h := table.FindHeader(text[:min(len(text), longestLine)], holdsLines)
+	if h == nil {
+		return nil, 0
+	}
+	hasOnlyNames := slices.Equal(table.Shown(h.Names), h.Names)
+	if named := lists.Where(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
+		return nil, 0
+	}
+	for range h.Line - 1 {
+		_, text, _ = bytes.Cut(text, []byte("\n"))
+	}
+	return text, h.Separator
+}
+
+// hasRecordLines reports whether a JSON text begins with a record that is whole in its line, and not with a list.
+func hasRecordLines(text []byte) bool {
+	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
 	prefix, _ := unwrap(string(line))
 	return prefix != "" && !bytes.HasPrefix(line, []byte("["))
 }
 
-func eachRow(text []byte, separator string, yield func(record) bool) {
+// eachRow yields the rows of a text, if it is a table.
+func eachRow(text []byte, yield func(record) bool) {
+	text, separator := findTable(text)
+	if text == nil {
+		return
+	}
 	rows := csv.NewReader(bytes.NewReader(text))
-	rows.Comma = rune(separator[0])
+	rows.Comma = rune(separator)
 	rows.LazyQuotes = true // so only the end is an error
 	rows.FieldsPerRecord = -1
 	names, _ := rows.Read()
+	for i, name := range names {
+		spelledAlike := func(key string) bool { return table.Key(key) == table.Key(name) }
+		names[i] = strings.TrimSpace(name)
+		if k := slices.IndexFunc(serverKeys, spelledAlike); k >= 0 {
+			names[i] = serverKeys[k]
+		}
+	}
 	for cells, err := rows.Read(); err == nil; cells, err = rows.Read() {
 		r := record{}
 		for i, cell := range cells[:min(len(cells), len(names))] {
