@@ -1,0 +1,28 @@
+package fitting
+
+import (
+	"math"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	assert "github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestAPartOfALoadHasAMedianFrom12Requests(t *testing.T) {
+	for requests, want := range map[int]bool{11: false, 12: true} {
+		median := medianOf(make([]pair, requests), func(pair) float64 { return 1 })
+		assert.Equal(t, requests, !math.IsNaN(median), want)
+	}
+}
+
+func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
+	server := &enginelog.Server{Counts: enginelog.Counts{Sources: 1}}
+	for samples, want := range map[int]bool{11: false, 12: true} {
+		var all []*batch
+		for i := range samples {
+			s := &enginelog.Sample{Server: server, At: float64(10 * i), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: 800}
+			all = append(all, &batch{Sample: s, held: 5000, computed: 800})
+		}
+		assert.Equal(t, samples, (&passes{model: plainPasses{}}).meanSpeed(all) != nil, want)
+	}
+}

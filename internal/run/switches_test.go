@@ -1,0 +1,55 @@
+package run
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/models/calibration"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
+	for _, c := range []struct {
+		users, limit int
+		want         bool
+	}{{10, 1499, false}, {10, 1500, true}, {200, 1599, false}, {200, 1600, true}} {
+		p := onePerSecond(t)
+		p.Assumed = &assumed.Traffic{Input: 32, Output: 2, PauseS: 1}
+		p.Arrival.Mode = workload.ModeConcurrency
+		p.Arrival.Users = &c.users
+		p.Limits.Requests = &c.limit
+		s, err := New(p, logOf(evenCalls(1, 0)...), Options{Workers: 1})
+		expect.NoError(t, err)
+		turnS, _ := s.measureTurn(t.Context())
+		expect.Equal(t, c, turnS > 0, c.want)
+		expect.NoError(t, s.Close())
+	}
+}
+
+// The fleet keeps up with these 200 calls, but not with passes that take 1.5 times as long.
+func TestOnlyARunOfUpTo250000CallsIsRepeatedToCheckItsRange(t *testing.T) {
+	s, err := New(onePerSecond(t), logOf(evenCalls(200, 1100)...), Options{RangeCheck: true, Workers: 1})
+	expect.NoError(t, err)
+	r, err := s.Run(t.Context())
+	expect.NoError(t, err)
+	load := s.observer.pressure
+	for _, c := range []struct {
+		calls int
+		want  bool
+	}{{250_000, true}, {250_001, false}} {
+		load.calls = c.calls
+		expect.Equal(t, c, s.openVerdict(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}) != "", c.want)
+	}
+}
+
+// No call of the second bucket ends in the period.
+func TestABucketsServedShareCountsFrom200Calls(t *testing.T) {
+	served := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 2, input: 1, output: 1}}, 1000)
+	for calls, want := range map[int]float64{199: 1, 200: 0} {
+		late := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 9, bucket: 1, input: 1, output: 1}}, calls)
+		share, _ := servedShare(slices.Concat(served, late), 2, 0, 3)
+		expect.Equal(t, calls, share, want)
+	}
+}
