@@ -4,7 +4,7 @@
 # make test    the quick tests of every package and command
 # make test-all  all tests, with the exhaustive ones
 # make lint    vet, staticcheck, gofmt, Biome for JavaScript, our rules of style, and a build for macOS on arm64 without fused multiply-add
-# make accuracy docs/accuracy.md and the README's errors: every measured run simulated again (a few minutes)
+# make accuracy docs/accuracy.md, the README's errors and the printed ranges: every measured run simulated again (a few minutes)
 # make docs    pages that are generated from the code
 # make pictures  the manual's pictures, from the commands of its pages (needs Chromium)
 # make bench   time whole runs, and NVIDIA's replay beside them; with BEFORE=COMMIT, fail where one has become slower

@@ -150,12 +150,28 @@ func TestCardsRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, err := ReadCard("card.json", text)
-	if err != nil || again.Weights[0] != card.Weights[0] || again.Domain != card.Domain {
+	if err != nil || again.Weights[0] != card.Weights[0] || again.Domain != card.Domain || again.Revision != RooflineRevision {
 		t.Errorf("%+v, %v", again, err)
 	}
 	for _, bad := range []string{`{}`, `{"schema":"reprise.latency","version":1}`, `{"schema":"reprise.latency","version":1,"parts":["a"],"weights":[-1]}`, `[`} {
 		if _, err := ReadCard("bad.json", []byte(bad)); err == nil || !strings.HasPrefix(err.Error(), "bad.json: ") {
 			t.Errorf("%s: %v", bad, err)
+		}
+	}
+}
+
+func TestOnlyKnownVersionsAndRevisionsAreRead(t *testing.T) {
+	for fields, refusal := range map[string]string{
+		`"version":1`:                        "",
+		`"version":2,"roofline_revision":1`:  "",
+		`"version":0`:                        "version 0",
+		`"version":3`:                        "version 3",
+		`"version":2,"roofline_revision":2`:  "roofline_revision 2",
+		`"version":2,"roofline_revision":-1`: "roofline_revision -1",
+	} {
+		_, err := ReadCard("a.json", []byte(`{"schema":"reprise.latency","parts":["a"],"weights":[1],`+fields+`}`))
+		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("%s: %v", fields, err)
 		}
 	}
 }

@@ -27,12 +27,17 @@ var oneGPU = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel
 func withCard(t *testing.T, c *fit.Card) latency.Settings {
 	s := onHardware("h100-sxm", "llama-3.1-8b")
 	c.Schema, c.Version, c.Parts = fit.CardSchema, fit.CardVersion, make([]string, len(c.Weights))
+	c.Revision = fit.RooflineRevision
 	c.Settings, c.Deployment = new(s), &oneGPU
+	s.Model, s.Path = "fitted", filepath.Join(t.TempDir(), "fit.json")
+	writeCard(t, s.Path, c)
+	return s
+}
+
+func writeCard(t *testing.T, path string, c *fit.Card) {
 	text, err := json.Marshal(c)
 	expect.NoError(t, err)
-	s.Model, s.Path = "fitted", filepath.Join(t.TempDir(), "fit.json")
-	expect.NoError(t, os.WriteFile(s.Path, text, 0o666))
-	return s
+	expect.NoError(t, os.WriteFile(path, text, 0o666))
 }
 
 // pricesOf returns the times that all ways of asking give for a prompt and a decode.

@@ -52,7 +52,7 @@ func TestTheHostTimeOfSpeculationDependsOnThePreset(t *testing.T) {
 		m := price(t, s)
 		parts := m.Parts(verifying(100))
 		expect.Near(t, c, parts[Drafting], c.draftings*s.Engine.DraftMs)
-		expect.Near(t, c, parts[Sequences], c.sequences*s.Engine.SequenceMs)
+		expect.Near(t, c, parts[Sequences], c.sequences*s.Engine.SequenceMs/4) // a dense model on one GPU
 		expect.Near(t, "the drafter's head", float64(m.drafter.d.Model.Vocab), 32000)
 	}
 }

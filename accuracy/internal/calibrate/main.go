@@ -22,8 +22,7 @@ import (
 
 const (
 	priorsFile = "accuracy/internal/calibrate/priors.csv"
-	folder     = "internal/models/calibration/"
-	termsFile  = folder + "terms.csv"
+	termsFile  = results.TableFolder + "terms.csv"
 )
 
 func main() {
@@ -70,9 +69,7 @@ func run(d *data, rounds int, cache string, quick, fewer bool) error {
 	}
 	return errors.Join(
 		os.WriteFile(termsFile, all.table(), 0o666),
-		os.WriteFile(folder+"region.csv", regionTable(d.Measured), 0o666),
-		os.WriteFile(folder+"ranges.csv", rangeTable(results.Ranged(d.Rows)), 0o666),
-		os.WriteFile(folder+"errors.csv", errorTable(results.Held(d.Rows)), 0o666),
+		os.WriteFile(results.TableFolder+"region.csv", regionTable(d.Measured), 0o666),
 		os.WriteFile(results.File, results.Format(d.Rows), 0o666))
 }
 

@@ -1,5 +1,6 @@
 // Page simulates the measured runs as a user would, enters their errors in accuracy/results.csv.gz, and
-// writes docs/accuracy.md, accuracy/errors.md, the plots and the README's section on accuracy from that table.
+// writes docs/accuracy.md, accuracy/errors.md, the plots, the README's section on accuracy and the ranges that
+// the program prints from that table.
 //
 //	go run ./accuracy/internal/page docs            writes them
 //	go run ./accuracy/internal/page -check docs     fails if they are not up to date
@@ -157,7 +158,7 @@ type file struct {
 	text []byte
 }
 
-// files generates the pages and plots.
+// files generates the pages, the plots and the tables of ranges.
 func files(docs string, rows []results.Row) ([]file, error) {
 	cases, err := accuracy.Bundled()
 	if err != nil {
@@ -198,5 +199,7 @@ func files(docs string, rows []results.Row) ([]file, error) {
 		{"accuracy/errors.md", details},
 		{"accuracy/dense.svg", figure(outcomes, false)},
 		{"accuracy/experts.svg", figure(outcomes, true)},
+		{results.TableFolder + "ranges.csv", results.RangeTable(results.Ranged(rows))},
+		{results.TableFolder + "errors.csv", results.ErrorTable(results.Held(rows))},
 	}, err
 }

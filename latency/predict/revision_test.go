@@ -1,0 +1,60 @@
+package predict
+
+import (
+	"math"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/roofline"
+)
+
+func stepMs(t *testing.T, s latency.Settings, d latency.Deployment, requests int64) float64 {
+	t.Helper()
+	m, err := new(Loader).NewFor(s, d)
+	expect.NoError(t, err)
+	cost, err := m.Cost(new(decodesOf(requests, 640)))
+	expect.NoError(t, err)
+	return cost.Ms()
+}
+
+// The measured steps are those of vLLM 0.30 in github.com/asmisawant/inference-capacity-planner.
+func TestDecodeStepsOnOneGPUAreNearTheMeasuredOnes(t *testing.T) {
+	for _, c := range []struct {
+		gpu            string
+		requests       int64
+		measured, most float64
+	}{
+		{"h100-sxm", 1, 6.14, 0.03}, {"h100-sxm", 64, 7.38, 0.1}, {"h100-sxm", 128, 8.59, 0.2}, {"h100-sxm", 256, 11.59, 0.3},
+		{"a100-sxm-80", 128, 16.61, 0.1}, {"a100-sxm-80", 256, 25.90, 0.08},
+	} {
+		if ms := stepMs(t, onHardware(c.gpu, "Qwen/Qwen2.5-7B-Instruct"), oneGPU, c.requests); math.Abs(ms/c.measured-1) > c.most {
+			t.Errorf("%+v: %.2f ms", c, ms)
+		}
+	}
+}
+
+func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
+	plain := onHardware("h100-sxm", "llama-3.1-8b")
+	setup, err := Setup(plain, oneGPU)
+	expect.NoError(t, err)
+	whole := 256 * setup.Engine.SequenceMs * setup.Factors[roofline.Sequences]
+	for _, card := range []fit.Card{{Base: fit.BaseFactor, Weights: []float64{1}}, {Base: baseRoofline, Weights: setup.Factors[:]}} {
+		s := withCard(t, &card)
+		now := stepMs(t, s, oneGPU, 256)
+		expect.Near(t, card.Base, now, stepMs(t, plain, oneGPU, 256))
+
+		card.Version, card.Revision = 1, 0
+		s.Path = filepath.Join(t.TempDir(), "earlier.json")
+		writeCard(t, s.Path, &card)
+		expect.Near(t, card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*whole)
+		if card.Base == fit.BaseFactor {
+			wider := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
+			expect.Near(t, "in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*whole)
+			s.ModelName = "qwen3-8b"
+			expect.Near(t, "another model", stepMs(t, s, oneGPU, 256), stepMs(t, onHardware(s.GPU, s.ModelName), oneGPU, 256))
+		}
+	}
+}
