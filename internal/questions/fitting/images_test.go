@@ -93,7 +93,7 @@ func TestImagesAreTriedWhereAResultIsSilentOnThem(t *testing.T) {
 // The times are those of a simulation with 70 ms for a megapixel.
 func TestAHostTimeThatExplainsAClosedLoopStays(t *testing.T) {
 	slow.Skip(t)
-	o := mustCorrect(t, file(t, "a.json", `{"completed":160,"max_concurrency":16,"total_output_tokens":24000,"median_ttft_ms":759,"median_tpot_ms":13.35,
+	o := mustCorrect(t, file(t, "a.json", `{"completed":160,"max_concurrency":16,"total_output_tokens":24000,"median_ttft_ms":673,"median_tpot_ms":12.9,
 		"total_input_tokens":404160,"total_input_vision_tokens":164160}`), []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-vl-8b"})
 	if ms := *cmp.Or(o.Card.Settings.ImageMs, new(0.0)); !near(ms, 70, 0.05) || !near(o.Card.Weights[0], 1, 0.03) {
 		t.Errorf("%v ms and a factor of %v, want 70 ms and 1", ms, o.Card.Weights[0])

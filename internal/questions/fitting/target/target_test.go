@@ -179,7 +179,7 @@ func TestPlantedTermsAreFound(t *testing.T) {
 	slow.Skip(t)
 	truth := terms.Terms{1.1, 1.4, 0.8}
 	card := filepath.Join(t.TempDir(), "truth.json")
-	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, %v, %v, %v],
+	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 2, "roofline_revision": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, %v, %v, %v],
 		"settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 1, "DataParallel": 1}}`, truth[0], truth[1], truth[2])
 	if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
