@@ -40,6 +40,11 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 	plain := onHardware("h100-sxm", "llama-3.1-8b")
 	setup, err := Setup(plain, oneGPU)
 	expect.NoError(t, err)
+	longer := func(what string, by, want float64) {
+		if math.Abs(by-want) > 2e-6 { // steps are rounded to nanoseconds
+			t.Errorf("%s: %v ms longer, want %v", what, by, want)
+		}
+	}
 	whole := 256 * setup.Engine.SequenceMs * setup.Factors[roofline.Sequences]
 	for _, card := range []fit.Card{{Base: fit.BaseFactor, Weights: []float64{1}}, {Base: baseRoofline, Weights: setup.Factors[:]}} {
 		s := withCard(t, &card)
@@ -49,10 +54,10 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 		card.Version, card.Revision = 1, 0
 		s.Path = filepath.Join(t.TempDir(), "earlier.json")
 		writeCard(t, s.Path, &card)
-		expect.Near(t, card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*whole)
+		longer(card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*whole)
 		if card.Base == fit.BaseFactor {
 			wider := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
-			expect.Near(t, "in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*whole)
+			longer("in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*whole)
 			s.ModelName = "qwen3-8b"
 			expect.Near(t, "another model", stepMs(t, s, oneGPU, 256), stepMs(t, onHardware(s.GPU, s.ModelName), oneGPU, 256))
 		}
