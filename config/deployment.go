@@ -50,7 +50,7 @@ func (s servers) applyDeployment(given *Sources) error {
 		case notScript == nil:
 			r := s.newFleetReader(given, filepath.Base(files[0].Name), fleet)
 			if manifest.PlannerProgram.Match(files[0].Text) {
-				r.note(scalingKey, "The script starts Dynamo's Planner, but this run has a fixed number of servers: "+describeScaling+".")
+				r.note(scalingKey, "The script starts Dynamo's Planner, but this run has a fixed number of servers: %s.", describeScaling)
 			}
 			return r.apply()
 		case filepath.Ext(files[0].Name) == ".sh":
