@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# draw.sh PROGRAM: runs the commands of the README and the tutorial, and draws their results into this folder.
+# draw.sh PROGRAM: runs the commands of two pages of the manual, and draws their results into this folder.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -39,7 +39,7 @@ setups='b.gpu=h200-sxm&b.tp=4&b.instances=1&b.price=3.20'
 curl -fsS -o /dev/null -H "X-Token: ${address#*#}" -d "$setups" "${address%#*}answer"
 screenshot ui 1400,1000 "${address%#*}?$setups#${address#*#}"
 
-follow "$here/../../README.md"
+follow "$here/../recommend.md"
 photograph report 540 best
 
 follow "$here/../tutorial.md"
