@@ -51,7 +51,7 @@ func slowPrompts() []string {
 	return small("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=200000")
 }
 
-func TestTwoLoadsCorrectTheCurveOfTheMeasuredLayout(t *testing.T) {
+func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 	slow.Skip(t)
 	o := correctAll(t, small(), closedLoop(t, 1, slowPrompts(), bothMedians...), closedLoop(t, 32, slowPrompts(), bothMedians...))
 	if o.Refusal != nil || o.Misfit() != "" || !near(o.Card.Requests.RequestUs, 200_000, 0.15) {
@@ -72,11 +72,11 @@ func TestTwoLoadsCorrectTheCurveOfTheMeasuredLayout(t *testing.T) {
 	}
 	o.Card.Parts, o.Card.Weights = o.Card.Parts[:1], o.Card.Weights[:1]
 	factorAlone := append(small(), fittedBy(t, o)...)
-	for change, hasTerms := range map[string]bool{
-		"cluster.num_instances=2": true, "engine.tensor_parallel_size=2": false, "latency.weights=fp8": false, "latency.gpu=h200-sxm": false, "engine.backend=sglang": false,
+	for _, change := range []string{
+		"cluster.num_instances=2", "engine.tensor_parallel_size=2", "latency.weights=fp8", "latency.gpu=h200-sxm", "engine.backend=sglang",
 	} {
-		if differs := tpotMs(fitted, change) != tpotMs(factorAlone, change); differs != hasTerms {
-			t.Errorf("%s: the terms apply: %v", change, differs)
+		if tpotMs(fitted, change) == tpotMs(factorAlone, change) {
+			t.Errorf("%s: the terms do not apply", change)
 		}
 	}
 }
