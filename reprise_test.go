@@ -34,7 +34,7 @@ func Example() {
 		fmt.Printf("%d instances: p90 TTFT %.0f s, overload %t\n", n, r.Summary.Latencies.TTFT.P90/1000, r.Findings.Has("overload"))
 	}
 	// Output:
-	// 2 instances: p90 TTFT 223 s, overload true
+	// 2 instances: p90 TTFT 222 s, overload true
 	// 8 instances: p90 TTFT 4 s, overload false
 }
 

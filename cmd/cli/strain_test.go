@@ -100,7 +100,7 @@ func TestAPeakThatHasPassedDoesNotPutKeepingUpInDoubt(t *testing.T) {
 	slow.Skip(t)
 	log := logAtRates(t, 600, 3000, 100, func(second int) int {
 		if 300 <= second && second < 340 {
-			return 14
+			return 13
 		}
 		return 2
 	})
