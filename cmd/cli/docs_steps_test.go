@@ -62,6 +62,9 @@ func script(steps []step) *txtar.Archive {
 		if strings.HasPrefix(line+" ", "reprise ui ") { // it runs until Ctrl-C, so only its flags are checked
 			line += " --help"
 		}
+		if strings.HasPrefix(line, "reprise fit --target ") { // it takes minutes, on a server that it describes
+			line = "try " + line
+		}
 		if strings.Contains(line, " | ") {
 			line = "sh -c '" + strings.ReplaceAll(line, "'", "''") + "'"
 		}
@@ -90,6 +93,7 @@ func runAll(t *testing.T, name string, steps []step) (prints []string) {
 				return err
 			}
 		}
+		followAdvice(env)
 		return withServer(env)
 	}
 	t.Run(name, func(t *testing.T) {

@@ -35,9 +35,15 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) (owned int, er
 	return *most, nil
 }
 
-// offerLayouts completes the refusal of GPUs without a layout by a command for each offer.
-func offerLayouts(err error, args []string) error {
-	open, ok := errors.AsType[*deploy.NoLayoutError](err)
+// completable is the refusal of a command that further flags would let run.
+type completable interface {
+	error
+	Completions() []string
+}
+
+// offerCommands adds a command to copy for each completion of a refusal.
+func offerCommands(err error, args []string) error {
+	open, ok := errors.AsType[completable](err)
 	if !ok {
 		return err
 	}
@@ -53,8 +59,8 @@ func offerLayouts(err error, args []string) error {
 		command += " " + servercmd.Quote(arg)
 	}
 	var commands string
-	for _, offer := range open.Offers {
-		commands += "\n  " + command + " " + offer.Flags
+	for _, flags := range open.Completions() {
+		commands += "\n  " + command + " " + flags
 	}
 	return fmt.Errorf("%w:%s", err, commands)
 }

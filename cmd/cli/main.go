@@ -34,7 +34,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		result = &watchedWriter{Writer: stdout}
 		root.SetOut(result)
 	}
-	err := offerLayouts(root.ExecuteContext(context.Background()), args)
+	err := offerCommands(root.ExecuteContext(context.Background()), args)
 	code := report(withSize(err), stderr)
 	if err != nil && result != nil && !result.written {
 		_ = printJSON(stdout, failureOf(err, code)) // standard error has told of it

@@ -16,7 +16,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"reprise": Main})
+	testscript.Main(m, map[string]func(){"reprise": mainWithAdvice, "try": tryMain})
 }
 
 // TestScripts runs the terminal sessions in testdata/script.
@@ -41,27 +41,11 @@ var slowScripts = []string{
 	"verdicts", "vocabulary", "void", "why",
 }
 
-// CI runs a script that is not among the slow ones only with -short, so what it skips there would never run.
-func TestOnlySlowScriptsSkipUnderShort(t *testing.T) {
-	files, _ := filepath.Glob("testdata/script/*.txtar")
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		isSlow := slices.Contains(slowScripts, strings.TrimSuffix(filepath.Base(file), ".txtar"))
-		if !isSlow && strings.Contains(string(text), "short] ") {
-			t.Errorf("%s: want it in slowScripts", file)
-		}
-	}
-}
-
 func setUpScript(env *testscript.Env) error {
 	if slices.Contains(slowScripts, strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")) {
 		slow.Skip(env.T())
-	} else if os.Getenv("REPRISE_ONLY_SLOW_SCRIPTS") != "" {
-		env.T().Skip("make test runs it")
 	}
+	followAdvice(env)
 	return withExamples(env)
 }
 

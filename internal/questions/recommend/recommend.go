@@ -126,14 +126,10 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT
 // or E2E, or else requests could wait without limit. An axis must not change the work or the target.
 func checkQuestion(q *Question) error {
-	sla := q.Base.Written().SLA
-	switch {
-	case sla != nil:
-	case !q.Frontier || q.Maximize != "" || q.Borders != nil || q.AutoBorders:
-		return errors.New("--slo: not given: want the SLO to size the fleet for, such as 'ttft<=1s,tpot<=50ms'")
-	default:
-		sla = &metrics.SLA{}
+	if err := checkComplete(q); err != nil {
+		return err
 	}
+	sla := cmp.Or(q.Base.Written().SLA, &metrics.SLA{})
 	if q.Maximize == sweep.Concurrency && q.Base.Written().Arrival.Capped() {
 		return errors.New("--concurrency: max: want no --rate or --arrival: they set the load, which a higher concurrency does not raise")
 	}

@@ -80,6 +80,14 @@ func (e *NoLayoutError) Error() string {
 	return fmt.Sprintf("%d GPUs, but no layout: want %s", e.GPUs, strings.Join(ways, ", or "))
 }
 
+// Completions returns the flags of each offer.
+func (e *NoLayoutError) Completions() (flags []string) {
+	for _, offer := range e.Offers {
+		flags = append(flags, offer.Flags)
+	}
+	return flags
+}
+
 // Offer is a way to use the GPUs with which the server starts.
 type Offer struct{ Flags, Purpose string }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -123,6 +124,6 @@ func (l Load) trace(runName string) trace.Trace {
 func (p *Probe) predictMs(ctx context.Context, l Load) (ms float64, err error) {
 	plan := *p.plan
 	plan.Arrival, plan.Limits = l.arrival(), workload.Limits{}
-	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{Workers: 1, Row: func(r *metrics.Row) { ms = max(ms, r.EndMs) }})
+	err = fitting.Rows(ctx, plan, l.trace(l.Name), func(r *metrics.Row) { ms = max(ms, r.EndMs) })
 	return ms, err
 }

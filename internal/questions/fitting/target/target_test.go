@@ -203,6 +203,17 @@ func TestPlantedTermsAreFound(t *testing.T) {
 	})
 }
 
+func TestOneInstanceIsMeasuredWhateverRoutesItsFleet(t *testing.T) {
+	slow.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		o := s.fit(append(short, "cluster.router.mode=cache_aware", "cluster.num_instances=1")...)
+		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.05 {
+			t.Errorf("factor %.3f, want 1", factor)
+		}
+	})
+}
+
 func TestABusyServerGetsNoRequest(t *testing.T) {
 	for name, output := range map[string]int{"a long request": 300, "requests between the readings": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// advised is a command on a screen.
+type advised struct {
+	line    string // as a shell reads it
+	shape   string // the line without its operands and values
+	leftOut string // why it cannot run, or ""
+}
+
+var (
+	mention     = regexp.MustCompile(`(?:^|[\s("])reprise +`)
+	indented    = regexp.MustCompile(`\n +`)
+	shellWord   = regexp.MustCompile(`(?:'[^']*'|\S)+`)
+	prose       = regexp.MustCompile(`^([a-z]+|[(\[].*)$`)
+	placeholder = regexp.MustCompile(`^[A-Z][A-Z0-9_/-]*(\.json)?$|…`)
+	// filled matches the placeholders for which the test has a value.
+	filled = regexp.MustCompile(`--target URL|--out (DIR|NEW)`)
+)
+
+// adviceOn returns the commands on a screen. isOperand tells a plain word that names a file from the sentence around it.
+func adviceOn(screen string, isOperand func(string) bool) (found []advised) {
+	for line := range strings.Lines(indented.ReplaceAllString(screen, " ")) {
+		for _, rest := range mention.Split(line, -1)[1:] {
+			if a := readAdvice(clause(rest), isOperand); a.line != "" {
+				found = append(found, a)
+			}
+		}
+	}
+	return found
+}
+
+// clause returns the words up to the first punctuation.
+func clause(text string) (words []string) {
+	for _, word := range shellWord.FindAllString(text, -1) {
+		bare := strings.TrimRight(word, `)",;.:`)
+		words = append(words, bare)
+		if bare != word {
+			break
+		}
+	}
+	return words
+}
+
+// readAdvice reads the command with which some words begin.
+func readAdvice(words []string, isOperand func(string) bool) (a advised) {
+	root := newRoot()
+	root.InitDefaultHelpCmd()
+	cmd, n := root, 0
+	for ; n < len(words); n++ {
+		sub, rest, err := cmd.Find(words[n : n+1])
+		if err != nil || len(rest) > 0 {
+			break
+		}
+		cmd = sub
+	}
+	if cmd == root {
+		return a
+	}
+	a.shape = cmd.CommandPath()
+	var operands, flags int
+	for ; n < len(words); n++ {
+		word := words[n]
+		if name, isFlag := strings.CutPrefix(word, "--"); isFlag {
+			flags++
+			a.shape += " " + word
+			if f := cmd.Flag(name); f != nil && f.NoOptDefVal == "" && n+1 < len(words) {
+				n++
+			}
+		} else if words[0] == "help" || isOperand(word) || !prose.MatchString(word) {
+			operands++
+		} else {
+			break
+		}
+	}
+	a.line = "reprise " + strings.Join(words[:n], " ")
+	onlyShows := words[0] == "help" || strings.HasPrefix(a.line, "reprise catalog ") || strings.HasSuffix(a.line, " --help")
+	switch {
+	case slices.ContainsFunc(strings.Fields(filled.ReplaceAllString(a.line, "")), placeholder.MatchString):
+		a.leftOut = "has a placeholder"
+	case operands == 0 && flags < 2 && !onlyShows:
+		a.leftOut = "only names a command or a flag"
+	case n < len(words) && words[n] == "with":
+		a.leftOut = "goes on in words"
+	case strings.Contains(a.line, "://") || cmd.Name() == "add" && operands > 0:
+		a.leftOut = "needs another host"
+	}
+	return a
+}
+
+func TestCommandsAreToldFromTheirSentences(t *testing.T) {
+	for screen, want := range map[string]string{
+		"next   reprise explain run (shows why)\nnotes":         "reprise explain run|",
+		"7 more (see: reprise\n    help config engine)":         "reprise help config engine|",
+		"  reprise recommend a.csv --slo 'ttft<=1s, e2e<=2s'\n": "reprise recommend a.csv --slo 'ttft<=1s, e2e<=2s'|",
+		"reprise fit --target URL --config c.yaml":              "reprise fit --target URL --config c.yaml|",
+		"reprise: results: reprise report run --htlm a.html":    "reprise report run --htlm a.html|",
+		"reprise fit can measure its loss.":                     "reprise fit|only names a command or a flag",
+		"reprise explain RUN REQUEST shows a decision":          "reprise explain RUN REQUEST|has a placeholder",
+		"reprise simulate run with the same --policy":           "reprise simulate run|goes on in words",
+		"run: reprise catalog add acme/Tiny":                    "reprise catalog add acme/Tiny|needs another host",
+	} {
+		var got string
+		for _, a := range adviceOn(screen, func(word string) bool { return word == "run" }) {
+			got += a.line + "|" + a.leftOut
+		}
+		expect.Equal(t, screen, got, want)
+	}
+}
