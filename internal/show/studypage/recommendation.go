@@ -67,7 +67,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 	}
 	tables = append(tables, page.Table{Findings: r.Findings})
 	tables = append(tables, page.Table{Command: r.ServerCommand})
-	if r.Best != nil && dir != "" {
+	if r.Best != nil && dir != "" && gpuTypes(r.Best) != "" { // a fit corrects only the prediction for a GPU
 		step := " and measure that server:"
 		evidence := "--target URL"
 		if r.Speculates { // the probe's random tokens would give a false acceptance rate
