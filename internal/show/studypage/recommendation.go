@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
 )
 
 // requestWord is "request", or "call" under a load whose tasks have several. The load may be nil.
@@ -75,7 +76,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 			evidence = "RESULT.json"
 		}
 		server := "--config " + filepath.Join(dir, study.ConfigFile) + " --instances 1"
-		if len(r.Best.Deployments) > 1 {
+		if len(r.Best.Deployments) > 1 || r.Best.Deployments[0].Router == routing.Program { // its configuration loads only with --policy
 			server = "--gpu GPU --server-command 'ITS COMMAND'"
 		}
 		tables = append(tables, page.Table{Title: "Before you buy, " + startOne(r, dir) + step, Note: "reprise fit " + evidence + " " + server})
