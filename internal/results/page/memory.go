@@ -50,7 +50,8 @@ func MemoryBars(name string, colour int, pools []metrics.Deployment) (bars []Mem
 
 // MemorySection is nil without bars, and folded if they are many.
 func MemorySection(note string, bars []Memory) g.Node {
-	const meaning = "A bar is the fullest GPU of an instance. The room is that of the pool's KV cache, for requests of the mean length that share no prefix."
+	const meaning = "A bar shows what fills the memory of one GPU, in GB. Together, the KV caches of these GPUs have room for the stated number of requests at once, " +
+		"if those have the mean length and share no prefix."
 	const mostShown = 6
 	section := Section
 	if len(bars) > mostShown {

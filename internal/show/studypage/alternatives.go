@@ -21,14 +21,46 @@ func priceOf(f *study.Fleet) float64 {
 	return optional.Or(f.USDPerHour, f.GPUs)
 }
 
-// worthShowing returns the alternatives of the routers, the borders and the user's axes. The comparisons
-// stand for the rest, unless the answer is from a version without them.
+// betterTwin returns the alternative of the best fleet's price that attains most, if it does clearly better: it misses
+// the SLO at most half as often, and gains half a percentage point. Otherwise it returns nil.
+func betterTwin(r *study.Recommendation) (twin *study.Fleet) {
+	if r.Best == nil {
+		return nil
+	}
+	own := attainmentOf(r.Best, &r.Target)
+	least := own + max((1-own)/2, noticeableGain)
+	for _, a := range r.Alternatives {
+		isTwin := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
+		if isTwin && attainmentOf(a.Fleet, &r.Target) > least {
+			twin = a.Fleet
+			least = attainmentOf(twin, &r.Target)
+		}
+	}
+	return twin
+}
+
+// clearlyBetter continues the attainment of a [betterTwin].
+const clearlyBetter = ", which is clearly better"
+
+// noticeableGain is the least difference between two attainments that an answer points out.
+const noticeableGain = 0.005
+
+// attainmentOf returns the attainment that the target is held against, or NaN.
+func attainmentOf(f *study.Fleet, t *study.Target) float64 {
+	share, _ := f.Deciding(t)
+	return page.OrNaN(share)
+}
+
+// worthShowing returns the alternatives of the routers, the borders and the user's axes, and the [betterTwin]. The
+// comparisons stand for the rest, unless the answer is from a version without them.
 func worthShowing(r *study.Recommendation) []study.Alternative {
+	better := betterTwin(r)
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
 		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
 		shown := a.Asked && !compared || a.Axis == tunable.Router || a.Border != nil
 		isCovered := r.Comparisons != nil && !shown
-		return isCovered || isDearerRouter(&a, r.Best)
+		isBetter := better != nil && a.Fleet == better
+		return !isBetter && (isCovered || isDearerRouter(&a, r.Best))
 	})
 }
 
@@ -71,27 +103,35 @@ func noCheaper(r *study.Recommendation) string {
 
 func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
 
-// addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
-func addAlternatives(t *page.Table, answer *study.Recommendation) {
+// addAlternatives adds a row for each other value of an axis. Values of the same cost share a row, with the range
+// of their attainments.
+func addAlternatives(t *page.Table, answer *study.Recommendation, m medium) {
 	all, partlyCorrected := worthShowing(answer), answer.Findings.Has("fit_not_applied")
 	type row struct {
-		axis, cost string
-		between    string // the values
-		values     []string
+		axis, cost, remark string
+		between            string // the values
+		values             []string
+		attainments        []float64
 	}
 	var rows []row
 	for _, a := range all {
 		r := row{axis: study.ShortAxis(a.Axis) + " ", between: ", ", cost: noneFound(answer.Search.MaxGPUs)}
 		if a.Fleet != nil {
 			r.cost = amountOf(a.Fleet)
-			if a.Axis == tunable.Router && !a.Asked && slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout) {
+			keepsLayout := slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout)
+			if a.Axis == tunable.Router && !keepsLayout { // the layout may explain more than the router
+				r.cost += " as " + poolsOf(a.Fleet)
+			} else if a.Axis == tunable.Router && !a.Asked {
 				r.cost += " with this layout"
 			}
 			if a.Advisory && isCheaper(a.Fleet, answer.Best) {
-				r.cost += ", if you supply that router yourself (--router)"
+				r.cost += ", if you supply that router yourself" + m.hint(" (--router)")
 			}
 			if partlyCorrected && !isCorrected(a.Fleet) {
 				r.cost += " (not corrected)"
+			}
+			if a.Fleet == betterTwin(answer) {
+				r.remark = clearlyBetter
 			}
 		} else if a.Excluded {
 			r.cost = "cannot run"
@@ -111,15 +151,23 @@ func addAlternatives(t *page.Table, answer *study.Recommendation) {
 				value += " (" + a.Border.Routing + ")"
 			}
 		}
-		i := slices.IndexFunc(rows, func(o row) bool { return o.axis == r.axis && o.cost == r.cost })
+		i := slices.IndexFunc(rows, func(o row) bool { return o.axis == r.axis && o.cost == r.cost && o.remark == r.remark })
 		if i < 0 {
 			i, rows = len(rows), append(rows, r)
 		}
 		rows[i].values = append(rows[i].values, value)
+		if a.Fleet != nil && a.Fleet.Attainment != nil && !a.Fleet.Estimated {
+			rows[i].attainments = append(rows[i].attainments, attainmentOf(a.Fleet, &answer.Target))
+		}
 	}
 	label := "instead"
 	for _, r := range rows {
-		t.AddText(label, r.axis+strings.Join(r.values, r.between)+": "+r.cost)
+		text := r.axis + strings.Join(r.values, r.between) + ": " + r.cost
+		if r.attainments != nil {
+			ends := []string{human.Attainment(slices.Min(r.attainments)), human.Attainment(slices.Max(r.attainments))}
+			text += "; " + strings.Join(slices.Compact(ends), " to ") + " meet the SLO"
+		}
+		t.AddText(label, text+r.remark)
 		label = ""
 	}
 }

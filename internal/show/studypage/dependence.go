@@ -52,8 +52,9 @@ func furthest(all []study.Dependence, strain func(*study.Dependence) float64) (h
 	return harder, easier
 }
 
-// recommendationShifts returns at most two rows on the assumptions that decide a recommendation.
-func recommendationShifts(r *study.Recommendation) (list []shift) {
+// recommendationShifts returns at most two rows on the assumptions that decide a recommendation. That on a
+// smaller fleet is a detail.
+func recommendationShifts(r *study.Recommendation, inDetail bool) (list []shift) {
 	if r.MaxLoad != nil || r.Maximized != "" && r.Best == nil {
 		return loadShifts(r.DependsOn, []string{maximized(r)}, []study.Knee{{Meets: r.MaxLoad}})
 	}
@@ -65,7 +66,7 @@ func recommendationShifts(r *study.Recommendation) (list []shift) {
 		}
 		list = append(list, shift{"may need", needs + " " + harder.Text})
 	}
-	if easier != nil && easier.GPUs != nil {
+	if inDetail && easier != nil && easier.GPUs != nil {
 		list = append(list, shift{"may save", human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text})
 	}
 	return list

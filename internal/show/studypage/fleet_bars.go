@@ -36,7 +36,11 @@ const (
 func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	var bars []fleetBar
 	if r.Best != nil {
-		bars = append(bars, fleetBar{"Recommended", "SLO attainment " + verdict(r.Best, &r.Target), r.Best, chosenColour})
+		remark := "SLO attainment " + verdict(r.Best, &r.Target)
+		if c := r.Confirmation; c != nil {
+			remark += "; " + onRepetition(c)
+		}
+		bars = append(bars, fleetBar{"Recommended", remark, r.Best, chosenColour})
 	}
 	if f := r.Closest; f != nil {
 		why := whyItFails(f, &r.Target)
@@ -93,7 +97,7 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 		bars = append(bars, b)
 	}
 	for _, a := range r.Alternatives {
-		wanted := r.Comparisons == nil || a.Asked || a.Border != nil
+		wanted := r.Comparisons == nil || a.Asked || a.Border != nil || a.Fleet == betterTwin(r)
 		if a.Fleet == nil || r.Best == nil {
 			continue
 		}
@@ -124,11 +128,17 @@ func besideBest(f *study.Fleet, r *study.Recommendation) string {
 	}
 	own := priceOf(f)
 	best := priceOf(r.Best)
+	twin := betterTwin(r)
+	sameCost := "the same cost, and an SLO attainment of " + deciding(f, &r.Target)
 	switch {
+	case twin != nil && twin.Digest == f.Digest:
+		return sameCost + clearlyBetter
 	case f.Job != nil:
 		return "meets the SLO, " + describeJob(f)
 	case own > best:
 		return "meets the SLO, but costs " + wholePercent(own/best-1) + " more"
+	case own == best && !f.Estimated:
+		return sameCost
 	case own == best:
 		return "meets the SLO at the same cost"
 	}
@@ -218,14 +228,14 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 		note += " " + human.Plural(len(failed), "cheaper fleet") + " ran and missed the SLO."
 	}
 	if len(failed) > 1 {
-		note += " The bars are a selection, and results.csv lists them all."
+		note += " Not all of them have a bar."
 	}
 	title := "What was tried"
 	switch {
 	case r.Best == nil:
 	case r.Search.Proven:
 		title = "Why no cheaper fleet was chosen"
-		note += " There is " + describeSearch(r) + ": all other fleets of them cost at least as much, and so needed no run. Not searched: " + leftOut(r) + "."
+		note += " The search covered " + human.Plural(r.Search.Shapes, "configuration") + ", and no cheaper fleet among them meets the SLO. Not searched: " + leftOut(r, onPage) + "."
 	default:
 		title = "Why no cheaper fleet was chosen"
 		note += " This is the cheapest fleet found, without a proof."
@@ -233,8 +243,8 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	return page.Section("fleets", title, page.Paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
 }
 
-// savingAnswer compares the recommended fleet with today's, in a headline and its reason.
-func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason string) {
+// savingAnswer compares the recommended fleet with today's, in a headline and, if it saves money, a sentence.
+func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 	amount := func(v float64) string { return page.Dollars(v) + " an hour" }
 	before, after := page.OrNaN(today.USDPerHour), page.OrNaN(best.USDPerHour)
 	priced := before > 0 && after > 0
@@ -243,7 +253,6 @@ func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason s
 		before = today.GPUs
 		after = best.GPUs
 	}
-	reason = fmt.Sprintf("Today's fleet takes %s, with an SLO attainment of %s. The recommended one takes %s, with %s.", amount(before), verdict(today, t), amount(after), verdict(best, t))
 	switch {
 	case today.LogDiffers(): // a saving would rest on the simulation that the log contradicts
 		headline = "Your log contradicts the simulation of today's fleet"
@@ -253,7 +262,7 @@ func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason s
 		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", amount(before-after), wholePercent(1-after/before))
 		if priced {
 			const hoursAYear = 365 * 24
-			reason += " That saves $" + human.Count(hoursAYear*(before-after)) + " a year."
+			inAYear = "That is $" + human.Count(hoursAYear*(before-after)) + " a year."
 		}
 	case today.Meets && after == before:
 		headline = "No saving: the search found no cheaper fleet than today's"
@@ -264,5 +273,5 @@ func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason s
 	default:
 		headline = "Today's fleet misses the SLO; meeting it takes " + amount(after-before) + " more"
 	}
-	return headline, reason
+	return headline, inAYear
 }

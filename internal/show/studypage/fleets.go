@@ -110,7 +110,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	return human.Join(", with ", text, strings.Join(lowered, " and "))
 }
 
-// addSetup adds the pools and the settings of a fleet, its levers and its memory. Each of more than two pools has a row.
+// addSetup adds the pools and the settings of a fleet, and its levers. Each of more than two pools has a row.
 func addSetup(t *page.Table, f *study.Fleet) {
 	switch pools := f.Deployments; len(pools) {
 	case 1:
@@ -124,6 +124,9 @@ func addSetup(t *page.Table, f *study.Fleet) {
 		t.AddText("settings", describeSettings(f))
 	}
 	t.AddText("needs", describeNeeds(f))
+}
+
+func addMemory(t *page.Table, f *study.Fleet) {
 	for i := range f.Deployments {
 		t.AddText("memory", f.Deployments[i].DescribeMemory())
 	}
@@ -249,7 +252,7 @@ func UsefulSavings(all []study.Saving) []study.Saving {
 
 // addSavings adds a row for each of the most useful opt-in optimizations. Beside a table of GPU types, only
 // the first has room.
-func addSavings(t *page.Table, r *study.Recommendation) {
+func addSavings(t *page.Table, r *study.Recommendation, m medium) {
 	savings := UsefulSavings(r.CheaperIf)
 	comparesGPUs := len(comparedGPUs(r)) > 1
 	if comparesGPUs && len(savings) > 1 {
@@ -270,7 +273,7 @@ func addSavings(t *page.Table, r *study.Recommendation) {
 		if len(s.Levers) > 1 {
 			label = "optimized"
 		}
-		t.AddText(label, fmt.Sprintf("%s, if %s (--also %s)", text, conditionsOf(s.Levers), strings.Join(s.Levers, ",")))
+		t.AddText(label, text+", if "+conditionsOf(s.Levers)+m.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
 	}
 }
 

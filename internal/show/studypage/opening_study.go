@@ -6,6 +6,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -51,36 +52,39 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	} else if n := trial.Number(summarykey.NumRequests); n > 0 {
 		o.Title = cmp.Or(w.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
-	o.Answer.Reasons = append(o.Answer.Reasons, sentences(recommendationShifts(r))...)
+	o.Answer.Range = human.Join(" ", o.Answer.Range, strings.Join(sentences(recommendationShifts(r, true)), " "))
 	cost := page.CostTile(page.OrNaN(f.USDPerHour), page.OrNaN(f.USDPerMillion), f.GPUs)
+	if o.Answer.Price != "" && f.USDPerMillion != nil { // the answer has the price of an hour
+		cost = page.Tile{Value: page.Dollars(*f.USDPerMillion), Name: "per million output tokens"}
+	}
 	share, of := f.Deciding(&r.Target)
 	o.Tiles = append([]page.Tile{page.AttainmentTile(share, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
 	o.Tiles[0].Remark = cmp.Or(of, missedPeak(f))
 	if c := r.Confirmation; r.Refuted() { // the figures of the given traffic would flatter the fleet
 		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(f.USDPerHour), math.NaN(), f.GPUs)}
 		o.Tiles[0].Remark = "on the traffic repeated for " + repeatedFor(c)
+	} else if r.Best != nil {
+		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + ifRepeated(r))
 	}
-	if today := r.Baseline; today != nil {
-		t := page.CostTile(page.OrNaN(today.USDPerHour), math.NaN(), today.GPUs)
-		t.Name = "today"
-		if page.OrNaN(today.USDPerHour) > 0 {
-			t.Name = "an hour today"
-		}
-		t.Remark = human.Join(" ", deciding(today, &r.Target)+" within the SLO", atMostTraffic(r))
-		if today.LogDiffers() {
-			t.Remark = verdict(today, &r.Target)
-		}
-		o.Tiles = append(o.Tiles, t)
+	if r.Baseline != nil {
+		o.Tiles = append(o.Tiles, todayTile(r))
 	}
 	return o
 }
 
-// recommendedAnswer is the verdict on the best fleet.
+// todayTile shows the size of today's fleet, and how it did.
+func todayTile(r *study.Recommendation) page.Tile {
+	today := r.Baseline
+	return page.Tile{Value: gpusOf(today), Name: "today", Remark: human.Join(", ", atMostTraffic(r), "SLO attainment "+verdict(today, &r.Target))}
+}
+
+// recommendedAnswer is the verdict on the best fleet, with a paragraph on what it meets and one on slower servers.
 func recommendedAnswer(r *study.Recommendation) page.Answer {
-	a, f := page.Answer{Headline: "SLO met by the cheapest fleet found", Style: page.Good}, r.Best
+	a, f := page.Answer{Headline: "SLO met by the cheapest fleet found", Style: page.Good, Range: onSlowerServers(r)}, r.Best
+	var paragraph string
 	say := func(begin, text string) {
 		if text != "" {
-			a.Reasons = append(a.Reasons, begin+text+".")
+			paragraph = human.Join(" ", paragraph, begin+text+".")
 		}
 	}
 	a.Price = page.HourlyPrice(page.OrNaN(f.USDPerHour))
@@ -88,25 +92,21 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 		if !today.LogDiffers() && !today.Unscaled { // else no saving is claimed
 			a.Price = page.PriceChange(page.OrNaN(today.USDPerHour), page.OrNaN(f.USDPerHour))
 		}
-		headline, reason := savingAnswer(f, today, &r.Target)
-		a.Headline = headline
-		a.Reasons = []string{reason}
+		a.Headline, paragraph = savingAnswer(f, today)
 	}
 	if r.MaxLoad != nil {
 		a.Headline = "The most traffic: " + mostTraffic(r)
+		paragraph = "" // it would continue the other headline
 		if *r.MaxLoad < 1 && maximized(r) == scaleAxis {
-			a.Reasons = append(a.Reasons, "So these GPUs do not serve all of your traffic.")
+			paragraph = "So these GPUs do not serve all of your traffic."
 			a.Style = page.Bad
 		}
 	}
 	say("The job ", describeJob(f))
 	say("The fleet needs ", describeNeeds(f))
 	say("The SLO is ", describeTarget(&r.Target, shownLoad(r)))
-	if c := r.Confirmation; c != nil {
-		say("On the traffic repeated for "+repeatedFor(c)+", SLO attainment is ", page.Attained(cmp.Or(c.Lowest, c.Attainment)))
-	}
-	say("Headroom: ", onExcerpt(r, margin(r)))
-	a.Range = human.Join(" ", human.Sentence(sensitivity(r)), page.RangeOf(f.Expected))
+	say("The headroom is ", onExcerpt(r, headroom(r)))
+	a.Reasons = []string{paragraph}
 	return a
 }
 

@@ -37,7 +37,7 @@ func describePurchase(r *study.Recommendation) (label, text string) {
 	case p.Whole.Nodes == p.Whole.GPUs: // the GPUs have no link, so they are rented singly
 		return "redundancy", costOfNodes(&p.WithSpare) + " with " + spare
 	}
-	text = "rounds up to " + human.Plural(p.Whole.Nodes, "node")
+	text = human.Plural(p.Whole.Nodes, "node")
 	if p.Whole.USDPerHour != nil {
 		text += " (" + human.Plural(p.Whole.GPUs, "GPU") + ")"
 	}

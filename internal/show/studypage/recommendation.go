@@ -43,31 +43,31 @@ func describeTarget(t *study.Target, l *metrics.Load) string {
 	return text
 }
 
-// RecommendationTables returns the answer, what else was found, and the findings. dir is the folder with
-// its files, or "".
+// medium is where an answer is read. A screen is short, and tells the user which flag to add. A page has every
+// detail, and is sent to people who do not run the command.
+type medium int
+
+const (
+	onScreen medium = iota
+	onPage
+)
+
+// hint returns advice on the command line, or "" on a page.
+func (m medium) hint(advice string) string {
+	if m == onPage {
+		return ""
+	}
+	return advice
+}
+
+// hasRoom reports whether the details of the answer are shown. With several pools they would overfill a screen.
+func (m medium) hasRoom(r *study.Recommendation) bool {
+	return m == onPage || r.Best == nil || len(r.Best.Deployments) < 2
+}
+
+// RecommendationTables returns the screen of an answer. dir is the folder with its files, or "".
 func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
-	if onlyFrontier(r) {
-		return slices.DeleteFunc(frontierAnswer(r), page.Table.IsEmpty)
-	}
-	answer := answerTable(r)
-	addSavings(&answer, r)
-	if r.Best != nil {
-		answer.AddText("buckets", bucketsPay(r.Alternatives))
-		addAlternatives(&answer, r)
-	}
-	addEdit(&answer, r.Deployment)
-	addSearch(&answer, r)
-	if !isVoid(r) {
-		answer.AddText("trace", r.Trace)
-	}
-	answer.AddText("not read", human.Names(r.NotRead))
-	answer.AddText("not written", page.ListOf(r.NotWritten))
-	tables := []page.Table{answer, comparisonTable(r)}
-	if len(r.Frontier) > 0 {
-		tables = append(tables, frontierTables(r)...)
-	}
-	tables = append(tables, page.Table{Findings: r.Findings})
-	tables = append(tables, page.Table{Command: r.ServerCommand})
+	tables := recommendationTables(r, onScreen)
 	if r.Best != nil && dir != "" && gpuTypes(r.Best) != "" { // a fit corrects only the prediction for a GPU
 		step := " and measure that server:"
 		evidence := "--target URL"
@@ -81,6 +81,33 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 		}
 		tables = append(tables, page.Table{Title: "Before you buy, " + startOne(r, dir) + step, Note: "reprise fit " + evidence + " " + server})
 	}
+	return tables
+}
+
+// recommendationTables returns the answer, what else was found, and the findings.
+func recommendationTables(r *study.Recommendation, m medium) []page.Table {
+	if onlyFrontier(r) {
+		return slices.DeleteFunc(frontierAnswer(r), page.Table.IsEmpty)
+	}
+	answer := answerTable(r, m.hasRoom(r))
+	addSavings(&answer, r, m)
+	if r.Best != nil {
+		answer.AddText("buckets", bucketsPay(r.Alternatives))
+		addAlternatives(&answer, r, m)
+	}
+	addEdit(&answer, r.Deployment)
+	addSearch(&answer, r, m)
+	if !isVoid(r) {
+		answer.AddText("trace", r.Trace)
+	}
+	answer.AddText("not read", human.Names(r.NotRead))
+	answer.AddText("not written", page.ListOf(r.NotWritten))
+	tables := []page.Table{answer, comparisonTable(r)}
+	if len(r.Frontier) > 0 {
+		tables = append(tables, frontierTables(r)...)
+	}
+	tables = append(tables, page.Table{Findings: r.Findings})
+	tables = append(tables, page.Table{Command: r.ServerCommand})
 	return slices.DeleteFunc(tables, page.Table.IsEmpty)
 }
 
@@ -96,14 +123,17 @@ func startOne(r *study.Recommendation, dir string) string {
 func isVoid(r *study.Recommendation) bool { return r.Findings.Of(metrics.Void) != nil }
 
 // answerTable describes the best fleet, or else the closest.
-func answerTable(r *study.Recommendation) (t page.Table) {
+func answerTable(r *study.Recommendation, inDetail bool) (t page.Table) {
 	best := r.Best
 	switch {
 	case best != nil:
 		t.Title = headline(best)
 		t.AddText("most traffic", mostTraffic(r))
 		addSetup(&t, best)
-		t.AddText("router", describeRouter(r))
+		if inDetail {
+			addMemory(&t, best)
+			t.AddText("router", describeRouter(r))
+		}
 	case r.Closest != nil:
 		addClosest(&t, r)
 	}
@@ -113,9 +143,12 @@ func answerTable(r *study.Recommendation) (t page.Table) {
 	t.AddText("load", describeLoad(r))
 	t.AddText("SLO", describeTarget(&r.Target, shownLoad(r)))
 	addAttainment(&t, r)
+	if inDetail {
+		t.AddText("replaces", describeReplaced(r))
+	}
 	t.AddText("today", describeToday(r))
 	if best == nil {
-		addShifts(&t, recommendationShifts(r))
+		addShifts(&t, recommendationShifts(r, inDetail))
 		return t
 	}
 	t.AddText("job", describeJob(r.Best))
@@ -123,7 +156,7 @@ func answerTable(r *study.Recommendation) (t page.Table) {
 	t.AddText(describePurchase(r))
 	t.AddText("headroom", onExcerpt(r, cmp.Or(headroom(r), margin(r))))
 	t.AddText("if slower", ifSlower(r))
-	addShifts(&t, recommendationShifts(r))
+	addShifts(&t, recommendationShifts(r, inDetail))
 	showsMeasured := func(c study.Comparison) bool { return c.Fleet != nil && c.Fleet.Digest == r.BestMeasured.Digest }
 	if f := r.BestMeasured; f != nil && !slices.ContainsFunc(r.Comparisons, showsMeasured) {
 		t.AddText("best measured", Brief(f))
@@ -143,6 +176,7 @@ func addClosest(t *page.Table, r *study.Recommendation) {
 	t.AddText("closest", gpus+forAnHour(f))
 	if !isVoid(r) {
 		addSetup(t, f)
+		addMemory(t, f)
 	}
 }
 
@@ -255,13 +289,19 @@ func addAttainment(t *page.Table, r *study.Recommendation) {
 			t.AddText("real servers", "may have "+ranges)
 		}
 	}
-	if r.Best != nil && c != nil && c.Replaced != nil {
-		replaced := sketch(c.Replaced)
-		if replaced == sketch(r.Best) {
-			replaced += "; " + describeSettings(c.Replaced)
-		}
-		t.AddText("replaces", fmt.Sprintf("%s (%s), which missed the SLO on the traffic repeated", replaced, amountOf(c.Replaced)))
+}
+
+// describeReplaced names the fleet that won on the given traffic but did not hold, or is "".
+func describeReplaced(r *study.Recommendation) string {
+	c := r.Confirmation
+	if r.Best == nil || c == nil || c.Replaced == nil {
+		return ""
 	}
+	replaced := sketch(c.Replaced)
+	if replaced == sketch(r.Best) {
+		replaced += "; " + describeSettings(c.Replaced)
+	}
+	return fmt.Sprintf("%s (%s), which missed the SLO on the traffic repeated", replaced, amountOf(c.Replaced))
 }
 
 // ifRepeated continues the best fleet's attainment with that on the repeated traffic, where that differs
@@ -273,7 +313,7 @@ func ifRepeated(r *study.Recommendation) string {
 	}
 	given, _ := r.Best.Deciding(&r.Target)
 	repeated := cmp.Or(c.Lowest, c.Attainment)
-	if math.Abs(page.OrNaN(repeated)-page.OrNaN(given)) < 0.005 {
+	if math.Abs(page.OrNaN(repeated)-page.OrNaN(given)) < noticeableGain {
 		return ""
 	}
 	return fmt.Sprintf(" (%s on the traffic repeated for %s)", page.Attained(repeated), repeatedFor(c))

@@ -40,11 +40,29 @@ func slowerSize(s *study.Sensitivity) string {
 	return text + withChanges(changes)
 }
 
-// sensitivity says which size the best fleet needs if the latency model errs.
-func sensitivity(r *study.Recommendation) string {
-	text := ifSlower(r)
-	if f := r.Sensitivity.Faster; f != nil {
-		text += "; " + gpusOf(f) + " if they are that much faster"
+// onSlowerServers is [ifSlower] as a sentence.
+func onSlowerServers(r *study.Recommendation) string {
+	s := &r.Sensitivity
+	condition := "If real servers are " + wholePercent(s.Factor-1) + " slower than predicted, "
+	switch {
+	case ifSlower(r) == "":
+		return ""
+	case s.Slower == nil:
+		return condition + "no fleet that was tried meets the SLO."
+	case len(s.SlowerChanges) == 0 && s.Slower.GPUs == r.Best.GPUs:
+		return condition + "the fleet needs no more GPUs."
+	}
+	return condition + "the SLO takes " + slowerSize(s) + "."
+}
+
+// onRealServers gives the error range of the best fleet's latencies, and what faster servers would save. It may be "".
+func onRealServers(r *study.Recommendation) string {
+	if r.Best == nil || isVoid(r) {
+		return ""
+	}
+	text := page.RangeOf(r.Best.Expected)
+	if s := &r.Sensitivity; s.Faster != nil && s.Faster.GPUs < r.Best.GPUs {
+		text = human.Join(" ", text, "On servers that are "+wholePercent(s.Factor-1)+" faster than predicted, "+gpusOf(s.Faster)+" would be enough.")
 	}
 	return text
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // describeSearch says how far the search reaches.
-func describeSearch(r *study.Recommendation) string {
+func describeSearch(r *study.Recommendation, m medium) string {
 	s := &r.Search
 	combinations := human.Plural(s.Shapes, "configuration")
 	effort := human.Plural(s.Trials, "trial") + " of " + combinations
 	switch c := r.Confirmation; {
 	case s.Shapes == 0:
-		remedy := "name other GPUs, or other layouts with --also"
+		remedy := "name other GPUs, or other layouts" + m.hint(" with --also")
 		for _, e := range s.Excluded {
 			remedy = cmp.Or(e.Remedy, remedy)
 		}
@@ -27,15 +27,15 @@ func describeSearch(r *study.Recommendation) string {
 	case s.Proven:
 		return "no cheaper fleet among " + combinations
 	case r.Best == nil:
-		return fmt.Sprintf("none found up to %s in %s; a higher --max-trials tries all", human.Plural(s.MaxGPUs, "GPU"), effort)
+		return fmt.Sprintf("none found up to %s in %s", human.Plural(s.MaxGPUs, "GPU"), effort) + m.hint("; a higher --max-trials tries all")
 	case s.Brief, c != nil && c.Replaced != nil:
 		return "nothing cheaper found"
 	}
-	return "nothing cheaper in " + effort + "; a higher --max-trials tries every cheaper fleet"
+	return "nothing cheaper in " + effort + m.hint("; a higher --max-trials tries every cheaper fleet")
 }
 
 // leftOut names what the search did not try, and what may therefore be cheaper.
-func leftOut(r *study.Recommendation) string {
+func leftOut(r *study.Recommendation, m medium) string {
 	var names []string
 	ofVLLM, _ := tunable.TokenBudget("vllm")
 	ofSGLang, _ := tunable.TokenBudget("sglang")
@@ -53,9 +53,9 @@ func leftOut(r *study.Recommendation) string {
 	if r.Target.SLA.OwnTargets() != nil {
 		names = append(names, "class priorities")
 	}
-	text := page.ListOf(append(names, "other engine settings")) + " (--also)"
+	text := page.ListOf(append(names, "other engine settings")) + m.hint(" (--also)")
 	if r.Search.Skipped != nil {
-		text += ", " + skipped(r.Search.Skipped)
+		text += ", " + skipped(r.Search.Skipped) + m.hint(" (--thorough)")
 	}
 	if len(comparedGPUs(r)) > 1 {
 		text += ", mixed GPU types"
@@ -76,7 +76,7 @@ func skipped(names []string) string {
 			parts = page.AppendNew(parts, "optimizations")
 		}
 	}
-	return page.ListOf(parts) + " (--thorough)"
+	return page.ListOf(parts)
 }
 
 // InterruptedTable shows the best fleet of a search that did not end.
@@ -95,19 +95,19 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 
 // addSearch says what was searched, and why shapes were excluded if no fleet passes.
 // It adds nothing if a finding has made the whole answer void.
-func addSearch(t *page.Table, r *study.Recommendation) {
+func addSearch(t *page.Table, r *study.Recommendation, m medium) {
 	if isVoid(r) {
 		return
 	}
 	s := &r.Search
 	label := "search"
-	text := describeSearch(r)
+	text := describeSearch(r, m)
 	if r.Best != nil && noCheaper(r) != "" {
 		label = "also tried"
 		text = noCheaper(r) + "; " + text
 	}
 	if s.Shapes > 0 {
-		text += "; untried: " + leftOut(r)
+		text += "; untried: " + leftOut(r, m)
 	}
 	t.AddText(label, text)
 	if r.Best == nil {

@@ -140,7 +140,7 @@ func TestAlternativesNameTheirBorders(t *testing.T) {
 		var table page.Table
 		stored := &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)}
 		stored.RestoreBorders()
-		addAlternatives(&table, stored)
+		addAlternatives(&table, stored, onScreen)
 		if got := table.Rows[0][1].Text; got != want {
 			t.Errorf("%s: %q, want %q", label, got, want)
 		}
@@ -154,7 +154,7 @@ func TestWholeNodesAreOfferedOnlyForServers(t *testing.T) {
 		r.Best.Deployments[0].GPU = gpu
 		screen, html := screenAndPage(t, r)
 		if offered {
-			wantAll(t, screen, "whole nodes rounds up to 1 node (8 GPUs), $16.00/h, including a spare instance")
+			wantAll(t, screen, "whole nodes 1 node (8 GPUs), $16.00/h, including a spare instance")
 		} else {
 			wantNone(t, screen+html, "whole node", "a spare")
 		}
@@ -205,8 +205,8 @@ func TestARecommendationOpensWithItsPriceItsRangeAndItsCommand(t *testing.T) {
 	r.Best.Deployments[0].Holds = &metrics.Holds{Tokens: 1200, Requests: 412}
 	_, html := screenAndPage(t, r)
 	answer, rest, _ := strings.Cut(html, `<div class="tiles">`)
-	wantAll(t, answer, "$12.50 an hour", "a mean TPOT of 15.0\u00a0ms to 31.0\u00a0ms")
-	wantAll(t, rest, "<code>vllm serve &lt;m&gt;</code>", "runtime 7.5", "room for 412 requests of 1,200 tokens")
+	wantAll(t, answer, "$12.50 an hour")
+	wantAll(t, rest, "a mean TPOT of 15.0\u00a0ms to 31.0\u00a0ms", "<code>vllm serve &lt;m&gt;</code>", "runtime 7.5", "room for 412 requests of 1,200 tokens")
 
 	r.Baseline = fleetOf(t, `{}`, "today")
 	r.Baseline.USDPerHour = new(20.0)

@@ -82,7 +82,7 @@ func rangesOf(rows []byte) ranges {
 }
 
 func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
-	s := &Study{tables: RecommendationTables(r, "")}
+	s := &Study{tables: recommendationTables(r, onPage)}
 	if len(r.Frontier) > 0 {
 		s.frontier = frontierTradeoff(r.Frontier).plots()
 	}
@@ -92,10 +92,9 @@ func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
 		return s
 	}
 	s.opening = recommendationOpening(r, records)
-	s.opening.First = g.Group{launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
+	s.opening.First = g.Group{page.Paragraph("note range", onRealServers(r)), launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
 	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
-	s.plots = []page.Plot{recommendedCosts(r, records)}
-	s.plots = append(s.plots, headroomPlots(r)...)
+	s.plots = headroomPlots(r)
 	return s
 }
 
@@ -113,54 +112,6 @@ func launchSection(r *study.Recommendation) g.Node {
 	}
 	return page.Section("launch", "Launch", page.Paragraph("note", text), g.If(r.Command != "", h.Pre(h.Code(g.Text(r.Command)))))
 }
-
-// recommendedCosts plots the fleets that were tried, and singles out the answer. It leaves out the far
-// dearer fleets with which a search begins, because they would crowd the others into a corner.
-func recommendedCosts(r *study.Recommendation, records []study.Record) page.Plot {
-	const dearest = 4
-	unnamed := func(study.Record) string { return "" }
-	if r.Best == nil {
-		return costPlot(records, &r.Target, unnamed)
-	}
-	p := costPlot(slices.DeleteFunc(slices.Clone(records), func(t study.Record) bool {
-		return t.Number("gpus") > dearest*r.Best.GPUs && !(t.Number("usd_per_hour") <= dearest*page.OrNaN(r.Best.USDPerHour))
-	}), &r.Target, unnamed)
-	p.Help = "A point is a fleet. Those that failed early, or cost over four times the answer, are left out."
-	at := [2]float64{page.OrNaN(r.Best.USDPerHour), page.OrNaN(r.Best.Attainment)}
-	if p.X.Unit == "count" {
-		at[0] = r.Best.GPUs
-	}
-	if p.Series != nil && !math.IsNaN(at[0]+at[1]) {
-		p.Series = setCheaperApart(p.Series, at[0])
-		p.Series = append(p.Series, page.Series{Name: "the recommended fleet", Colour: 1, Marks: []page.Mark{{Name: "recommended", At: at}}})
-	}
-	return p
-}
-
-// setCheaperApart moves the fleets that passed for less than the answer's cost to a series of their own.
-func setCheaperApart(all []page.Series, cost float64) []page.Series {
-	apart := page.Series{Name: "cheaper, but not sustainable or with a condition", Colour: 2}
-	for i := range all {
-		if all[i].Name != meetsTarget {
-			continue
-		}
-		all[i].Marks = slices.DeleteFunc(all[i].Marks, func(m page.Mark) bool {
-			const rounding = 1e-6 // precision of results.csv
-			cheaper := m.At[0] < cost*(1-rounding)
-			if cheaper {
-				apart.Marks = append(apart.Marks, m)
-			}
-			return cheaper
-		})
-	}
-	if apart.Marks == nil {
-		return all
-	}
-	return append(all, apart)
-}
-
-// meetsTarget names the series of the trials that pass.
-const meetsTarget = "meets the SLO"
 
 // loadAxes labels the axes that set the load.
 var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
@@ -185,31 +136,29 @@ func ofSweep(w *study.Sweep, records []study.Record, expected ranges) *Study {
 		leadWith(s.opening, kneeHeadline(w), true)
 		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sentences(loadShifts(w.DependsOn, w.Axes, w.Knees))...)
 	}
-	name := func(r study.Record) string {
-		if len(records) > mostNamed {
-			return ""
-		}
-		return trialLabel(w.Axes, r)
-	}
-	if p := costPlot(records, &w.Target, name); p.Series != nil {
+	if p := costPlot(w, records); p.Series != nil {
 		s.plots = append(s.plots, p)
 	}
 	s.plots = append(sweepPlots(w, records, expected), s.plots...)
 	return s
 }
 
-// costPlot shows cost against attainment for the trials that ran whole. name labels a trial, or returns "".
-func costPlot(records []study.Record, target *study.Target, name func(study.Record) string) page.Plot {
+// costPlot shows cost against attainment for the trials of a sweep that ran whole.
+func costPlot(w *study.Sweep, records []study.Record) page.Plot {
+	target := &w.Target
 	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
-		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
+		Help: "A point is a trial that ran to its end."}
 	cost := "usd_per_hour"
 	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
 		cost, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
 	}
 	attainment := attainmentColumn(target, records).key
-	meets, misses := page.Series{Name: meetsTarget, Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
+	meets, misses := page.Series{Name: "meets the SLO", Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
 	for _, r := range records {
-		m := page.Mark{Name: name(r), At: [2]float64{r.Number(cost), r.Number(attainment)}}
+		m := page.Mark{At: [2]float64{r.Number(cost), r.Number(attainment)}}
+		if len(records) <= mostNamed {
+			m.Name = trialLabel(w.Axes, r)
+		}
 		switch {
 		case math.IsNaN(m.At[0] + m.At[1]):
 			continue
@@ -257,7 +206,7 @@ func (s *Study) frontierSection(note string) g.Node {
 // furtherPlots returns the plots that follow the opening, with attainment against load first.
 func (s *Study) furtherPlots() []page.Plot {
 	plots := slices.Clone(s.plots)
-	if len(plots) > 1 || !s.listsTrials { // a plot over cost says nothing if all trials cost the same
+	if len(plots) > 1 { // a plot over cost says nothing if all trials cost the same
 		plots = slices.DeleteFunc(plots, hasOneX)
 	}
 	if i := slices.IndexFunc(plots, func(p page.Plot) bool { return p.Key == attainmentPlot }); i > 0 {

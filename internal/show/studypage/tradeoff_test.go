@@ -81,7 +81,7 @@ func TestBarsPutTheAnswerBetweenWhatFailsAndWhatCostsMore(t *testing.T) {
 		"Today's fleet misses the SLO; meeting it takes $5.00 an hour more": fleet("", 15, false),
 		"No saving: the search found no cheaper fleet than today's":         fleet("", 20, true),
 	} {
-		if got, _ := savingAnswer(r.Best, today, &study.Target{}); got != want {
+		if got, _ := savingAnswer(r.Best, today); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
