@@ -56,8 +56,10 @@ func (c *comparison) weighKernels() {
 			factor = linkFactor
 		}
 		c.Assumption += fmt.Sprintf("; the predicted throughput ratio is within a factor of %v of the real one, as in 80 %% of benchmarks", factor)
+		c.MainAssumption = fmt.Sprintf("the predicted throughput ratio is off by at most a factor of %v", factor)
 	case c.changesKey(tunable.Model):
 		c.Assumption += "; the latency model's error, which no interval covers, is the same for both models"
+		c.MainAssumption = "the latency model's error is the same for both models"
 	}
 }
 

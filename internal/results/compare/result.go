@@ -101,6 +101,8 @@ type Result struct {
 
 	otherKernels bool // the sides are simulations of different hardware or kernels
 	assumesLink  bool // their ratios depend on an assumed PCIe link
+	// MainAssumption stands for a long Assumption on a screen; "" if that is short.
+	MainAssumption string `json:"-"`
 	// Interrupted names the repetitions that were left out.
 	Interrupted []string `json:"-"`
 }

@@ -37,7 +37,8 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 }
 
 // Abbreviations shortens the names of the latencies.
-var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E")
+var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E",
+	"output throughput, tok/s", "output tok/s")
 
 func (t *Table) lines(width int, colour bool) []string {
 	grid := screen.Table{Head: onScreen(t.Head), Gap: 3, Short: Abbreviations, Colour: colour}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -16,9 +17,22 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		"it varies too much to detect 3 %; a change of this size needs 4 times the trace":           {Ratio: 0.298, LongerTrace: 5843},
 		"it varies too much to detect 3 %":                                                          {Ratio: 1.586, RunsNeeded: 83962},
 	} {
-		if got := verdictOf(&compare.Result{Show: 0.03}, &e); got != want {
+		if got := remarkOn(&compare.Result{Show: 0.03}, &e); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+func TestAReasonStandsOnceInANoteAndNotInItsCell(t *testing.T) {
+	r := &compare.Result{}
+	for _, l := range []*compare.Latency{compare.TTFT, compare.TPOT} {
+		e := compare.Estimate{Verdict: compare.NotShown, Reason: "p is too high"}
+		r.Figures = append(r.Figures, compare.Figure{Measure: compare.Measure{Label: "p90 " + l.Label}, Primary: true, Estimate: e})
+	}
+	for _, table := range []page.Table{figureTable(r, false), largestChanges(r)} {
+		wantAll(t, fmt.Sprint(table.Rows), "not certain")
+		wantNone(t, fmt.Sprint(table.Rows), "too high")
+		wantAll(t, table.Note, "p90 TTFT and p90 TPOT: p is too high.")
 	}
 }
 

@@ -57,19 +57,18 @@ func (rep *Report) partBars() partBars {
 		}
 	}
 	for _, g := range b.Groups {
-		scale := g
-		if !rep.several() { // a single run's three bars share one scale
-			scale = b.Groups[len(b.Groups)-1]
-		}
-		g.layOut(scale.longest(), names[:], used)
+		g.layOut(b.longest(), names[:], used)
 	}
 	b.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool { return !used[p.Key] })
 	return b
 }
 
-func (g *barGroup) longest() (ms float64) {
-	for _, b := range g.Bars {
-		ms = max(ms, b.means.Total())
+// longest returns the time that fills the width. All groups share that scale.
+func (p *partBars) longest() (ms float64) {
+	for _, g := range p.Groups {
+		for _, b := range g.Bars {
+			ms = max(ms, b.means.Total())
+		}
 	}
 	return ms
 }

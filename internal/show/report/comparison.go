@@ -16,7 +16,7 @@ import (
 
 // Comparison lays out a comparison. all adds the less common figures and the paired requests.
 func Comparison(r *compare.Result, all bool) []page.Table {
-	tables := []page.Table{heading(r, all)}
+	tables := []page.Table{heading(r, true)}
 	if findings := findingsOf(r); findings != nil {
 		tables = append(tables, page.Table{Findings: findings})
 	}
@@ -60,18 +60,19 @@ func findingsOf(r *compare.Result) (all metrics.Findings) {
 		}
 	}
 	all.Join(r.Findings...)
-	return all
+	return withReasonsInWords(all)
 }
 
 // Differences formats differences on one line.
 func Differences(list ...compare.Difference) string {
 	var texts []string
 	for _, d := range list {
-		texts = append(texts, fmt.Sprintf("%s: %s → %s", d.What, d.Base, d.New))
+		texts = append(texts, fmt.Sprintf("%s: %s → %s", outcomeInWords(d.What), d.Base, d.New))
 	}
 	return strings.Join(texts, "; ")
 }
 
+// heading says what was compared, and how. all adds the details for which a screen has no room.
 func heading(r *compare.Result, all bool) (t page.Table) {
 	most := 4
 	if all {
@@ -98,15 +99,16 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText("same work", "in each pair; together "+workOf(r.Base))
 	case r.SameWork:
 		t.AddText("same work", workOf(r.Base))
+	case all || len(r.Work) < 2:
+		t.AddText("work differs", Differences(r.Work...))
 	default:
-		shown := min(len(r.Work), most/2)
-		var others []string
-		for _, d := range r.Work[shown:] {
-			others = append(others, d.What)
-		}
-		t.AddText("work differs", human.Join("; also ", Differences(r.Work[:shown]...), strings.Join(others, ", ")))
+		t.AddText("work differs", Differences(r.Work[0])+"; "+human.Plural(len(r.Work)-1, "more difference"))
 	}
-	t.AddText("measured", windowsOf(r))
+	assumption := cmp.Or(r.MainAssumption, r.Assumption)
+	if all {
+		t.AddText("measured", windowsOf(r))
+		assumption = r.Assumption
+	}
 	t.AddText("drafts", draftsOf(r))
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
 		t.AddText("lost requests", "count as infinitely slow in percentiles")
@@ -116,7 +118,7 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText("averaged", "each side's runs; times by their geometric mean")
 	}
 	if r.NoVerdict == "" {
-		t.AddText("assumes", r.Assumption)
+		t.AddText("assumes", assumption)
 	}
 	reason := r.NoVerdict
 	if isExact(r) {
@@ -224,113 +226,6 @@ func quantity(v float64, unit string) string {
 		return human.Count(v)
 	}
 	return human.Unit(human.Number(v), unit)
-}
-
-func figureTable(r *compare.Result, all bool) page.Table {
-	t := page.Table{Head: page.Cells("", "base", "new", "change")}
-	intervals := hasIntervals(r)
-	if intervals {
-		t.Head = append(t.Head, page.Cell{Text: "95 % interval"})
-	}
-	t.Head = append(t.Head, page.Cell{Style: page.Words})
-	for i, f := range r.Figures {
-		if i > 0 && r.Figures[i-1].Primary && !f.Primary {
-			t.Add()
-		}
-		isUnmeasuredTime := f.Unit == "ms" && !f.Base.Known() && !f.New.Known()
-		isTelling := f.Common && !isUnmeasuredTime
-		if !all && !f.Primary && !isTelling {
-			continue
-		}
-		if strings.HasSuffix(f.Unit, "/s") { // a long unit would widen two columns
-			f.Label, f.Unit = f.Label+", "+f.Unit, ""
-		}
-		if r.Pairing != nil { // the spread between traces says nothing about a paired change
-			f.BaseSpread = compare.Number(math.NaN())
-			f.NewSpread = f.BaseSpread
-		}
-		row := page.Cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit),
-			human.Change(float64(f.Ratio)))
-		row[0].Help = f.Definition
-		if intervals {
-			row = append(row, intervalCell(&f.Estimate))
-		}
-		t.Add(append(row, page.Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
-		if other := otherCount(&f); other != nil && (f.Primary || all) {
-			t.Add(append(other, make([]page.Cell, len(t.Head)-len(other))...)...)
-		}
-	}
-	return t
-}
-
-func withSpread(v, spread compare.Number, unit string) string {
-	if !spread.Known() {
-		return amount(v, unit)
-	}
-	return fmt.Sprintf("%s ± %.1f %%", amount(v, unit), 100*spread)
-}
-
-func intervalCell(e *compare.Estimate) page.Cell {
-	if !e.Low.Known() {
-		return page.Cell{Text: human.Missing}
-	}
-	return page.Cell{Text: human.Points(float64(e.Low)) + " … " + human.Points(float64(e.High))}
-}
-
-// otherCount returns a row that counts lost requests the other way than the figure does, or nil.
-func otherCount(f *compare.Figure) []page.Cell {
-	switch {
-	case f.Completed != nil:
-		return valuesRow("  completed calls only", *f.Completed, f.Unit)
-	case f.Infinite != nil && f.Infinite.Base.Infinite():
-		return page.Cells("  with lost calls", amount(f.Infinite.Base, f.Unit), amount(f.Infinite.New, f.Unit))
-	}
-	return nil
-}
-
-func styleOf(v compare.Verdict) string {
-	switch {
-	case v.Better():
-		return page.Good
-	case v.Worse():
-		return page.Bad
-	}
-	return page.Words
-}
-
-// verdictOf formats the verdict with its reason, or with the sample size needed for one.
-func verdictOf(r *compare.Result, e *compare.Estimate) string {
-	advice, wouldShow := "", " would detect "+human.Percent(r.Show)
-	verdict := string(e.Verdict)
-	if e.Reason != "" {
-		verdict = cmp.Or(verdict, "no interval") + ": " + e.Reason
-	}
-	switch {
-	case r.Method == compare.Crossed && verdict == "" && r.Base.Live:
-		return "simulation error " + human.Change(float64(e.Ratio))
-	case r.Method == compare.Crossed && verdict == "":
-		return "simulation error " + human.Change(float64(1/e.Ratio))
-	case max(e.RunsNeeded, e.LongerTrace) > compare.MostAdvised:
-		advice = "it varies too much to detect " + human.Percent(r.Show)
-	case e.RunsNeeded > 0:
-		advice = human.Count(float64(e.RunsNeeded)) + " runs per side" + wouldShow
-	case e.LongerTrace == 1:
-		advice = "this trace" + wouldShow
-	case e.LongerTrace > 1:
-		advice = "a trace " + human.Count(float64(e.LongerTrace)) + " times as long" + wouldShow
-	}
-	return human.Join("; ", verdict, advice, adviceForObserved(e, r.Show))
-}
-
-// adviceForObserved says which trace would show the observed change, if that is shorter than the one for show.
-func adviceForObserved(e *compare.Estimate, show float64) string {
-	// The length that a change needs falls with the square of its logarithm.
-	smaller := math.Log1p(show) / math.Log(float64(e.Ratio))
-	times := max(2, math.Ceil(float64(e.LongerTrace)*smaller*smaller))
-	if times < float64(e.LongerTrace) && times <= compare.MostAdvised {
-		return "a change of this size needs " + human.Count(times) + " times the trace"
-	}
-	return ""
 }
 
 func partsTable(b *compare.Breakdown) page.Table {

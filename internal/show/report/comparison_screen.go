@@ -30,7 +30,7 @@ func Compare(base, changed []*runs.Run, o compare.Options) (_ Compared, err erro
 // Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
 // several loads, a row. all gives every comparison in full, with definitions.
 func (c Compared) Tables(all bool) []page.Table {
-	const more = "For every figure and its definition, use compare --all."
+	const more = "compare --all shows every figure."
 	results, first := c.Results, c.Results[0]
 	tables := []page.Table{c.report.comparisonAnswer()}
 	needsRows := len(results) > mostInFull || len(results) > 1 && first.Load != ""
@@ -55,8 +55,33 @@ func (c Compared) Tables(all bool) []page.Table {
 	}
 	tables[0].Findings = findingsOf(first)
 	tables[0].HoldsCautions = true
-	last := page.Table{Note: human.Join(" ", largestParts(first.Parts), more)}
-	return slices.Concat(tables, []page.Table{heading(first, false), figureTable(first, false)}, groupTables(first), []page.Table{last})
+	figures := figureTable(forScreen(first), false)
+	last := page.Table{Note: human.Join(" ", figures.Note, largestParts(first.Parts), more)}
+	figures.Note = ""
+	return slices.Concat(tables, []page.Table{heading(first, false), figures}, groupTables(first), []page.Table{last})
+}
+
+// forScreen keeps the advice on more runs for the largest change only. Tasks have more primary figures than
+// requests, and so lose the other percentiles of those.
+func forScreen(r *compare.Result) *compare.Result {
+	advised := ""
+	for _, f := range bySize(r) {
+		if f.RunsNeeded+f.LongerTrace > 0 {
+			advised = cmp.Or(advised, f.Key)
+		}
+	}
+	brief := *r
+	brief.Figures = slices.Clone(r.Figures)
+	for i, f := range r.Figures {
+		if f.Key != advised {
+			brief.Figures[i].RunsNeeded, brief.Figures[i].LongerTrace = 0, 0
+		}
+		judgesIt := func(other compare.Figure) bool { return other.Primary && other.Subject() == f.Subject() }
+		if r.Unit == compare.PerTask && slices.ContainsFunc(r.Figures, judgesIt) {
+			brief.Figures[i].Common = false
+		}
+	}
+	return &brief
 }
 
 // comparisonAnswer holds the answer of the page as text. It is empty without a comparison. A void takes the place

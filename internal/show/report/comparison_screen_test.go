@@ -1,6 +1,9 @@
 package report
 
 import (
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -8,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 func screenOf(t *testing.T, all bool, rep *Report) string {
@@ -42,6 +46,62 @@ func TestAComparisonOpensWithItsAnswerAndItsCautions(t *testing.T) {
 
 	r.New.Findings.Add("would_not_start", "The server would not start.")
 	expect.Same(t, "a void run wins", strings.Contains(screenOf(t, false, rep), "does better"), false)
+}
+
+func TestTwoRunsOfAgentsFitOneScreen(t *testing.T) {
+	t.Setenv("COLUMNS", "80")
+	run := func(name, tp string) string {
+		return onH100(t, name, "trace.path=../../../examples/agents.jsonl", "limits.requests=null", "cluster.num_instances=1", "sla={ttft_ms: 4000}",
+			"arrival.users=12", "metrics.warm_up.seconds=1", "metrics.window_s=3", "latency.speedup=8", "engine.tensor_parallel_size="+tp)
+	}
+	rep := reportOf(t, run("one", "1"), run("two", "2"))
+	screen := screenOf(t, false, rep)
+	if lines := strings.Count(screen, "\n"); lines > 30 {
+		t.Errorf("%d lines, want at most 30:\n%s", lines, screen)
+	}
+	wantAll(t, screen, "work differs", "p90 task makespan", "no verdict\n")
+	for _, detail := range []string{"tool calls: ", windowsOf(rep.comparisons[0]), "each tenth of the trace", "p99 "} {
+		wantNone(t, screen, detail)
+		wantAll(t, fmt.Sprint(rep.comparisonTables()), detail)
+		wantAll(t, strings.Join(strings.Fields(screenOf(t, true, rep)), " "), detail)
+	}
+}
+
+func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
+	rep := reportOf(t, onH100(t, "roomy"), onH100(t, "cramped", "engine.num_gpu_blocks=400", "limits.max_sim_time_ms=3000"))
+	r := rep.comparisons[0]
+	wantAll(t, fmt.Sprint(r.Work), metrics.NeedsBlocks, metrics.TimeCap)
+	wantAll(t, fmt.Sprint(r.New.Findings), metrics.NeedsBlocks, metrics.TimeCap)
+	for range mostInFull + 1 {
+		for _, all := range []bool{false, true} {
+			screen := strings.Join(strings.Fields(screenOf(t, all, rep)), " ")
+			wantNone(t, screen, metrics.NeedsBlocks, metrics.TimeCap)
+			wantAll(t, screen, "lack of KV cache")
+		}
+		rep.comparisons = append(rep.comparisons, r)
+	}
+	for _, code := range metrics.Reasons() {
+		wantNone(t, outcomeInWords("failed: "+code), "_")
+	}
+}
+
+func TestAllBarsOfTheTimeShareOneScale(t *testing.T) {
+	bars := reportOf(t, onH100(t, "two"), onH100(t, "four", "cluster.num_instances=4")).partBars()
+	var perMs []float64
+	for _, g := range bars.Groups {
+		for _, b := range g.Bars {
+			width := 0.0
+			for _, s := range b.Segments {
+				percent, err := strconv.ParseFloat(s.Percent, 64)
+				check(t, err)
+				width += percent
+			}
+			perMs = append(perMs, width/b.means.Total())
+		}
+	}
+	if len(perMs) != 6 || slices.Max(perMs) > 1.01*slices.Min(perMs) {
+		t.Errorf("widths of a ms: %v", perMs)
+	}
 }
 
 func TestGroupsAreShownForAnyNumberOfSystems(t *testing.T) {

@@ -81,7 +81,7 @@ func largestChanges(c *compare.Result) page.Table {
 		}
 	}
 	if !c.SameWork {
-		t.Note = "The work differs."
+		t.Note = human.Join(" ", t.Note, "The work differs.")
 	}
 	if c.NoVerdict != "" && c.Method != compare.Crossed {
 		t.Note = human.Join(" ", t.Note, "There is no statistical verdict: "+withPeriod(c.NoVerdict))

@@ -119,7 +119,7 @@ func (rep *Report) outcomes() []page.Table {
 	t := rep.byRun(figure{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
 		figure{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		t.Add(rep.across(page.Cell{Text: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
+		t.Add(rep.across(page.Cell{Text: outcomeInWords(kind), Help: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
 	}
 	return []page.Table{t}
 }

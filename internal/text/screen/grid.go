@@ -103,7 +103,7 @@ func (g *grid) narrow() {
 		}
 	}
 	breakNames := func() { g.breakNames(g.need(g.gap, prose) - g.width) }
-	for _, step := range []func(){func() { g.gap = leastGap }, g.wrapHead, shortenRemarks, g.abbreviate, g.squeeze, breakNames} {
+	for _, step := range []func(){func() { g.gap = leastGap }, g.wrapHead, g.abbreviate, shortenRemarks, g.squeeze, breakNames} {
 		if g.need(g.gap, prose) <= g.width {
 			return
 		}

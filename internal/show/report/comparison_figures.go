@@ -1,0 +1,146 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// figureTable has a row for each figure with its verdict, and a note with the reasons for those.
+func figureTable(r *compare.Result, all bool) page.Table {
+	t := page.Table{Head: page.Cells("", "base", "new", "change")}
+	intervals := hasIntervals(r)
+	if intervals {
+		t.Head = append(t.Head, page.Cell{Text: "95 % interval"})
+	}
+	t.Head = append(t.Head, page.Cell{Style: page.Words})
+	var shown []compare.Figure
+	for i, f := range r.Figures {
+		if i > 0 && r.Figures[i-1].Primary && !f.Primary {
+			t.Add()
+		}
+		isUnmeasuredTime := f.Unit == "ms" && !f.Base.Known() && !f.New.Known()
+		isTelling := f.Common && !isUnmeasuredTime
+		if !all && !f.Primary && !isTelling {
+			continue
+		}
+		shown = append(shown, f)
+		if strings.HasSuffix(f.Unit, "/s") { // a long unit would widen two columns
+			f.Label, f.Unit = f.Label+", "+f.Unit, ""
+		}
+		if r.Pairing != nil { // the spread between traces says nothing about a paired change
+			f.BaseSpread = compare.Number(math.NaN())
+			f.NewSpread = f.BaseSpread
+		}
+		row := page.Cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit),
+			human.Change(float64(f.Ratio)))
+		row[0].Help = f.Definition
+		if intervals {
+			row = append(row, intervalCell(&f.Estimate))
+		}
+		t.Add(append(row, page.Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
+		if other := otherCount(&f); other != nil && (f.Primary || all) {
+			t.Add(append(other, make([]page.Cell, len(t.Head)-len(other))...)...)
+		}
+	}
+	t.Note = remarksOn(r, shown)
+	return t
+}
+
+func withSpread(v, spread compare.Number, unit string) string {
+	if !spread.Known() {
+		return amount(v, unit)
+	}
+	return fmt.Sprintf("%s ± %.1f %%", amount(v, unit), 100*spread)
+}
+
+func intervalCell(e *compare.Estimate) page.Cell {
+	if !e.Low.Known() {
+		return page.Cell{Text: human.Missing}
+	}
+	return page.Cell{Text: human.Points(float64(e.Low)) + " … " + human.Points(float64(e.High))}
+}
+
+// otherCount returns a row that counts lost requests the other way than the figure does, or nil.
+func otherCount(f *compare.Figure) []page.Cell {
+	switch {
+	case f.Completed != nil:
+		return valuesRow("  completed calls only", *f.Completed, f.Unit)
+	case f.Infinite != nil && f.Infinite.Base.Infinite():
+		return page.Cells("  with lost calls", amount(f.Infinite.Base, f.Unit), amount(f.Infinite.New, f.Unit))
+	}
+	return nil
+}
+
+func styleOf(v compare.Verdict) string {
+	switch {
+	case v.Better():
+		return page.Good
+	case v.Worse():
+		return page.Bad
+	}
+	return page.Words
+}
+
+// verdictOf words a verdict for a narrow cell.
+func verdictOf(r *compare.Result, e *compare.Estimate) string {
+	switch {
+	case e.Verdict == compare.NotShown:
+		return "not certain"
+	case e.Verdict != "":
+		return string(e.Verdict)
+	case e.Reason != "":
+		return "no interval"
+	case r.Method == compare.Crossed && r.Base.Live:
+		return "simulation error " + human.Change(float64(e.Ratio))
+	case r.Method == compare.Crossed:
+		return "simulation error " + human.Change(float64(1/e.Ratio))
+	}
+	return ""
+}
+
+// remarksOn has a sentence for each remark, after the names of the figures that share it.
+func remarksOn(r *compare.Result, figures []compare.Figure) string {
+	var remarks []string
+	names := map[string][]string{}
+	for _, f := range figures {
+		remark := remarkOn(r, &f.Estimate)
+		remarks = page.AppendNew(remarks, remark)
+		names[remark] = append(names[remark], page.Abbreviations.Replace(f.Label))
+	}
+	for i, remark := range remarks {
+		remarks[i] = page.ListOf(names[remark]) + ": " + withPeriod(remark)
+	}
+	return strings.Join(remarks, " ")
+}
+
+// remarkOn gives the reason for a verdict and the sample size that one needs, or "".
+func remarkOn(r *compare.Result, e *compare.Estimate) string {
+	advice, wouldShow := "", " would detect "+human.Percent(r.Show)
+	switch {
+	case max(e.RunsNeeded, e.LongerTrace) > compare.MostAdvised:
+		advice = "it varies too much to detect " + human.Percent(r.Show)
+	case e.RunsNeeded > 0:
+		advice = human.Count(float64(e.RunsNeeded)) + " runs per side" + wouldShow
+	case e.LongerTrace == 1:
+		advice = "this trace" + wouldShow
+	case e.LongerTrace > 1:
+		advice = "a trace " + human.Count(float64(e.LongerTrace)) + " times as long" + wouldShow
+	}
+	return human.Join("; ", e.Reason, advice, adviceForObserved(e, r.Show))
+}
+
+// adviceForObserved says which trace would show the observed change, if that is shorter than the one for show.
+func adviceForObserved(e *compare.Estimate, show float64) string {
+	// The length that a change needs falls with the square of its logarithm.
+	smaller := math.Log1p(show) / math.Log(float64(e.Ratio))
+	times := max(2, math.Ceil(float64(e.LongerTrace)*smaller*smaller))
+	if times < float64(e.LongerTrace) && times <= compare.MostAdvised {
+		return "a change of this size needs " + human.Count(times) + " times the trace"
+	}
+	return ""
+}
