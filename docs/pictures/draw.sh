@@ -43,7 +43,6 @@ follow "$here/../recommend.md"
 photograph report 540 best
 
 follow "$here/../tutorial.md"
-for plot in cost load-ttft; do
-	reprise report best --plot "$plot" --svg "$here/$plot.svg"
-done
-photograph comparison 1040 base -- h200
+photograph fleet 1020 best
+reprise report best --plot load-attainment --svg "$here/load-attainment.svg"
+photograph comparison 1140 base -- h200
