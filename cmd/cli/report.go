@@ -60,7 +60,7 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	flags := cmd.Flags()
 	flags.StringVar(&f.html, "html", "", "write the page to `FILE`")
 	flags.StringVar(&f.svg, "svg", "", "`PATH` of a .svg file for one plot, or of a folder for all")
-	flags.StringVar(&f.plot, "plot", "", "plot `NAME` for --svg: ttft (default), tpot, e2e, makespan, ttft-time, tpot-time, e2e-time, offered, completed, waiting, running, kv, instances, frontier, frontier-tasks, frontier-price; of a sweep or a recommendation: load-ttft, load-tpot, load-e2e, load-attainment, frontier, frontier-price; of a sweep: cost")
+	flags.StringVar(&f.plot, "plot", "", "plot `NAME` for --svg: ttft (default), tpot, e2e, makespan, ttft-time, tpot-time, e2e-time, offered, completed, waiting, running, kv, instances, frontier, frontier-tasks, frontier-price; of a sweep or a recommendation: cost, load-ttft, load-tpot, load-e2e, load-attainment, frontier, frontier-price")
 	flags.StringVar(&f.format, "format", "", "print tables, or llm-d's benchmark report 0.2: `text|md|benchmark-report`")
 	flags.StringVar(&f.out, "out", "", "write the output of --format to `FILE`")
 	flags.StringVar(&f.timeline, "timeline", "", "write a gzipped Perfetto trace to `FILE`")
@@ -193,7 +193,7 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 		}
 	}
 	if keys == nil {
-		return errors.New("--svg: there is nothing to plot: want a sweep with --slo or with a load as its last axis, or a recommendation with a headroom")
+		return errors.New("--svg: there is nothing to plot: want a sweep with --slo, or with a load as its last axis")
 	}
 	if f.plot != "" && !slices.Contains(keys, f.plot) {
 		return fmt.Errorf("--plot: %q: want a plot that these runs have: %s", f.plot, strings.Join(keys, ", "))

@@ -27,6 +27,7 @@ type Study struct {
 	tables      []page.Table
 	plots       []page.Plot
 	frontier    []page.Plot // the first opens the page
+	exported    []page.Plot // only for files of their own
 	listsTrials bool        // its tables with a head hold trials
 	memory      g.Node      // nil without a memory plan
 }
@@ -95,6 +96,7 @@ func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
 	s.opening.First = g.Group{page.Paragraph("note range", onRealServers(r)), launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
 	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
 	s.plots = headroomPlots(r)
+	s.exported = []page.Plot{costPlot(&study.Sweep{Target: r.Target}, records)} // on the page, the bars say more
 	return s
 }
 
@@ -143,11 +145,11 @@ func ofSweep(w *study.Sweep, records []study.Record, expected ranges) *Study {
 	return s
 }
 
-// costPlot shows cost against attainment for the trials of a sweep that ran whole.
+// costPlot shows cost against attainment for the trials that ran whole.
 func costPlot(w *study.Sweep, records []study.Record) page.Plot {
 	target := &w.Target
 	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
-		Help: "A point is a trial that ran to its end."}
+		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
 	cost := "usd_per_hour"
 	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
 		cost, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
@@ -182,7 +184,7 @@ func costPlot(w *study.Sweep, records []study.Record) page.Plot {
 func (s *Study) Tables() []page.Table { return s.tables }
 
 // Plots lists all plots.
-func (s *Study) Plots() []page.Plot { return slices.Concat(s.plots, s.frontier) }
+func (s *Study) Plots() []page.Plot { return slices.Concat(s.exported, s.plots, s.frontier) }
 
 // studyPlot renders a plot with its axis and its legend.
 func studyPlot(p page.Plot, width, height float64) g.Node {
