@@ -16,6 +16,7 @@ type Plot struct {
 	Events []Event  `json:"-"`
 	Phases []Phase  `json:"-"`
 	Limit  *Rule    `json:"-"` // a horizontal line, above which the area is tinted
+	Floor  *Rule    `json:"-"` // a horizontal line, below which the area is tinted
 	Here   *Rule    `json:"-"` // a vertical line
 	Empty  string   `json:"-"` // shown if there are no series
 }
@@ -35,7 +36,7 @@ type Axis struct {
 	// to the data.
 	From float64 `json:"from"`
 	To   float64 `json:"to"`
-	// Max, if positive, makes a linear axis from zero that ends there. Lines are cut, and marks beyond it left out.
+	// Max, if positive, makes a linear axis from From that ends there. Lines are cut, and marks beyond it left out.
 	Max float64 `json:"-"`
 }
 
@@ -86,6 +87,7 @@ type Mark struct {
 	At     [2]float64
 	Letter string // written into a larger dot; the name is then only in the tooltip
 	Small  bool
+	Hollow bool // a ring in place of a dot
 }
 
 // Extent returns the minimum and maximum coordinate on axis 0 or 1.

@@ -54,6 +54,19 @@ func TestAFixedEndCutsWhatLiesBeyondIt(t *testing.T) {
 	}
 }
 
+func TestAnAxisWithTwoFixedEndsShowsWhatLiesBetweenThem(t *testing.T) {
+	p := Plot{X: Axis{Max: 8}, Y: Axis{Unit: "share", From: 0.8, Max: 1}, Floor: &Rule{"target", 0.95}, Series: []Series{{
+		Colour: 1, Line: [][2]float64{{4, 0.9}, {6, 0.1}},
+		Marks: []Mark{{At: [2]float64{4, 0.9}, Hollow: true}, {At: [2]float64{6, 0.1}}},
+	}}}
+	got := rendered(t, HTMLPlot(p, 400, 200))
+	wantAll(t, got, `class="lines" y="0%" height="100%"`, `<rect y="25.00%" width="100%" height="75.00%"`, ">target<",
+		`x="50.00%" y="50.00%"`, `fill="var(--bg)" stroke="var(--run0)"`)
+	if strings.Count(got, "<circle") != 1 {
+		t.Errorf("a mark lies below the axis:\n%s", got)
+	}
+}
+
 func TestTheMemoryBarIsToScale(t *testing.T) {
 	fits := Memory{Total: 80e9, Usable: 72e9, Weights: 20e9, Runtime: 4e9, Cache: 48e9}
 	wantAll(t, rendered(t, fits.Bar()), `x="0.00%" width="25.00%"`, `x="25.00%" width="5.00%"`, `x="30.00%" width="60.00%"`, "cache 48.0")

@@ -26,8 +26,9 @@ func (p *Plot) scale(axis int, pixels float64) scale {
 	switch {
 	case s.Max > 0:
 		s.Log = false
+		s.low = s.From
 		s.high = s.Max
-		s.ticks = multiples(s.step(s.Max, pixels), 0, s.Max)
+		s.ticks = multiples(s.step(s.Max-s.From, pixels), s.From, s.Max)
 	case s.Unit == Tail:
 		s.high, s.ticks = s.To, append([]float64{math.Log10(2)}, multiples(1, 1, s.To)...)
 	case s.Unit == ClockTime:
@@ -74,7 +75,7 @@ func (s *scale) step(span, pixels float64) float64 {
 }
 
 // shows reports whether a value is not beyond a fixed end.
-func (s *scale) shows(v float64) bool { return s.Max <= 0 || v <= s.Max }
+func (s *scale) shows(v float64) bool { return s.Max <= 0 || s.From <= v && v <= s.Max }
 
 // multiples lists the multiples of step in a closed interval, with a margin for rounding errors.
 func multiples(step, from, to float64) (list []float64) {

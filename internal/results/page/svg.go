@@ -85,14 +85,17 @@ func (c *canvas) area(p *Plot, place string) {
 	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", place, c.height)
 	c.phases(p.Phases)
 	c.axes()
-	c.rules(p.Limit, p.Here)
-	// This viewport cuts lines at the sides and at a fixed top. It is higher than the area, so that a line along zero stays whole.
-	top := -5.0 // percent
+	c.rules(p.Limit, p.Floor, p.Here)
+	// This viewport cuts lines at the sides and at fixed ends. It is higher than the area, so that a line along zero stays whole.
+	top, bottom := -5.0, 105.0 // percent
 	if p.Y.Max > 0 {
 		top = 0
 	}
+	if p.Y.Max > 0 && p.Y.From > 0 {
+		bottom = 100
+	}
 	c.printf(`<svg class="lines" y="%g%%" height="%g%%" viewBox="0 %g %g %g" preserveAspectRatio="none" stroke-linejoin="round" stroke-linecap="round">`+"\n",
-		top, 105-top, c.height*top/100, c.width, c.height*(105-top)/100)
+		top, bottom-top, c.height*top/100, c.width, c.height*(bottom-top)/100)
 	for _, s := range p.Series {
 		c.series(s)
 	}
@@ -141,11 +144,16 @@ func (c *canvas) series(s Series) {
 }
 
 // rules draws the lines across the area. Each may be nil.
-func (c *canvas) rules(limit, here *Rule) {
+func (c *canvas) rules(limit, floor, here *Rule) {
 	if limit != nil && c.y.share(limit.At) <= 1 {
 		c.printf(`<g class="limit" fill="%s"><rect width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="-6">%s</text></g>`+"\n",
 			c.colour("bad"), 100*(1-c.y.share(limit.At)), escape(limit.Label))
+	}
+	if floor != nil && c.y.shows(floor.At) {
+		c.printf(`<g class="limit" fill="%s"><rect y="%.2f%%" width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
+			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="15">%[4]s</text></g>`+"\n",
+			c.colour("bad"), 100*(1-c.y.share(floor.At)), 100*c.y.share(floor.At), escape(floor.Label))
 	}
 	if here != nil && c.x.share(here.At) <= 1 {
 		c.printf(`<svg class="here" x="%.2f%%" overflow="visible"><line y2="100%%" stroke="%s" stroke-dasharray="2 3"/><text y="-6" text-anchor="middle" fill="%s">%s</text></svg>`+"\n",
@@ -246,8 +254,12 @@ func (c *canvas) marks(series []Series) {
 	for _, s := range series {
 		for _, m := range s.Marks {
 			at := dot(m, c.width)
-			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" fill="%s"><title>%s at %s</title></circle>`,
-				m.Run, 100*at.x/c.width, 100*at.y/c.height, m.radius(), c.colour(s.ColourName()),
+			paint := fmt.Sprintf(`fill="%s"`, c.colour(s.ColourName()))
+			if m.Hollow {
+				paint = fmt.Sprintf(`fill="%s" stroke="%s" stroke-width="2"`, c.colour("bg"), c.colour(s.ColourName()))
+			}
+			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" %s><title>%s at %s</title></circle>`,
+				m.Run, 100*at.x/c.width, 100*at.y/c.height, m.radius(), paint,
 				human.Join(": ", escape(m.Name), human.Number(m.At[1])), human.Number(m.At[0]))
 			if m.Letter != "" {
 				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`, c.colour("bg"), escape(m.Letter))
