@@ -15,8 +15,10 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
@@ -71,7 +73,7 @@ func failureOf(err error, code int) study.Failure {
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		f.Shortage = shortageOf(short)
 		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
-			f.Shortage.Layout = smallest.Layout(fleet.base)
+			f.Shortage.Layout = smallest.Layout(fleet.base, fleet.longestRequest)
 		}
 	}
 	return f
@@ -80,18 +82,36 @@ func failureOf(err error, code int) study.Failure {
 // fleetShortage is a lack of memory in the fleet of a configuration.
 type fleetShortage struct {
 	error
-	base *config.Base
+	base           *config.Base
+	longestRequest int
 }
 
 func (e *fleetShortage) Unwrap() error { return e.error }
 
 // withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
-func withLayout(err error, base *config.Base, grid sweep.Grid) error {
+func withLayout(err error, lab *sweep.Lab, base *config.Base, grid sweep.Grid) error {
 	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
 	if variesFleet || !errors.As(err, new(*capacity.Shortage)) {
 		return err
 	}
-	return &fleetShortage{err, base}
+	return &fleetShortage{err, base, space.LongestCall(lab, base, grid)}
+}
+
+// addRemedies says in a sweep what would help servers that do not start, or that reject requests.
+func addRemedies(s *study.Sweep, lab *sweep.Lab, base *config.Base, grid sweep.Grid) {
+	if slo.OfFindings(s.Findings...).NoStart {
+		s.Repairs = space.Repairs(lab, base, grid)
+	} else if !s.Findings.Has("rejected") {
+		return
+	}
+	s.LongestRequest = space.LongestCall(lab, base, grid)
+	if s.LongestRequest == 0 || len(s.Deployments) != 1 {
+		return
+	}
+	d := s.Deployments[0]
+	if l := smallest.Layout(base, s.LongestRequest); l != nil && l.GPUs > d.TensorParallel*d.DataParallel*max(1, d.PipelineParallel) {
+		s.Layout = l
+	}
 }
 
 // withSize adds a line with the size of the model to an error, if [sizeIn] finds one.

@@ -12,10 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/show/studypage"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -139,7 +137,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	lab, folder, err := f.lab(cmd, sweep.SweepFiles, append(variedGPUs(grid), base.Written().Latency.GPU))
 	if err == nil {
-		err = withLayout(lab.Prepare(base, grid), base, grid)
+		err = withLayout(lab.Prepare(base, grid), lab, base, grid)
 	}
 	if err == nil {
 		err = f.begin(cmd, lab, folder, &abort)
@@ -158,9 +156,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
 	result.Findings.Join(slices.Concat(f.unused, replacedByAxes(base, grid))...)
-	if slo.OfFindings(result.Findings...).NoStart {
-		result.Repairs = space.Repairs(lab, base, grid)
-	}
+	addRemedies(result, lab, base, grid)
 	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	if cmd.Flags().Changed("shard") {
 		return f.conclude(cmd, result, fmt.Sprintf("the trials of shard %s are in %s; without --shard, the command writes the results", f.shard, f.out))

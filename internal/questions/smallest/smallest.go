@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/metrics"
@@ -69,14 +70,21 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 	return r, nil
 }
 
-// Layout returns the smallest layout that starts on the GPU of a configuration, whatever its traffic and its
-// tensor parallelism, or nil. Sizes that stay at their default of 1 are not among its settings.
-func Layout(b *config.Base) *study.Instance {
+// Layout returns the smallest layout that starts on the GPU of a configuration, whatever its tensor parallelism, or nil.
+// It holds the stated context, or else a request of so many tokens as far as the model allows; 0 stands for a usual one.
+// Sizes that stay at their default of 1 are not among its settings.
+func Layout(b *config.Base, request int) *study.Instance {
 	size := SizeOf(b).Size()
 	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
 		return nil
 	}
-	b = withContext(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), size.Context)
+	context := size.Context
+	if c := b.Written(); request > 0 && c.Engine.MaxModelLen == nil {
+		model, _ := b.Loader().Model(c.Latency.ModelName) // its size is known
+		steps := (request + deploy.ContextStep - 1) / deploy.ContextStep
+		context = min(steps*deploy.ContextStep, cmp.Or(c.Latency.Positions, model.Positions, math.MaxInt))
+	}
+	b = withContext(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), context)
 	s, _ := first(b, layouts(b, size.Weights, 0)) // with an error it has no pool
 	if s.pool == nil {
 		return nil

@@ -185,6 +185,9 @@ func concludeSearch(axes []string, rows []study.Row, target study.Target) *study
 	for i := range s.Knees {
 		s.Knees[i].Searched = true
 	}
+	if i := slices.IndexFunc(rows, func(r study.Row) bool { return r.Purpose == study.Given && r.Status == study.OK }); i >= 0 {
+		s.Deployments = rows[i].Deployments() // a lower load has only a part of a log, and so another mean request
+	}
 	s.Findings = gatherAtKnees(s)
 	return s
 }

@@ -27,7 +27,7 @@ type Sweep struct {
 	DependsOn []Dependence     `json:"depends_on"` // assumptions of the knees of a simulated search
 	Findings  metrics.Findings `json:"findings"`
 
-	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
+	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System; in a search, at the first given load
 	Load        *metrics.Load        `json:"load,omitempty"`        // the load of that trial, unless the load varies
 	Assumed     *metrics.Assumed     `json:"assumed,omitempty"`     // the assumed traffic of the first trial, if the load varies
 	// Points has the trials in brief if they are jobs, or the last axis is a load: first the rows, and then the slower ones.
@@ -36,6 +36,10 @@ type Sweep struct {
 	SlowerFactor float64 `json:"slower_factor,omitempty"`
 	// Repairs are the lower defaults with which the servers would start, if they do not and only their load varies.
 	Repairs []Repair `json:"repairs,omitempty"`
+	// LongestRequest bounds the tokens of a prompt and its output. It is set if only the load varies, and the servers would
+	// not start or reject requests. Layout is then the smallest that holds such a request, if that takes more GPUs.
+	LongestRequest int       `json:"longest_request,omitempty"`
+	Layout         *Instance `json:"layout,omitempty"`
 	// Job says that each trial had a fixed amount of work, so that the time of its end is a result.
 	Job bool `json:"job,omitempty"`
 	// Unfinished says that a live sweep ended before its last load.

@@ -39,7 +39,7 @@ type Shortage struct {
 	Needs  float64        `json:"needs"`  // with the smallest KV cache
 	Excess float64        `json:"excess"` // above the usable memory
 	Fits   []Fit          `json:"fits"`
-	// Layout is the smallest that also holds the context. Only a sweep of one fleet looks for it.
+	// Layout is the smallest that also holds the stated context, or else the longest request. Only a sweep of one fleet looks for it.
 	Layout *Instance `json:"layout,omitempty"`
 }
 

@@ -46,6 +46,7 @@ type Point struct {
 	USDPerHour    *float64          `json:"usd_per_hour"`
 	USDPerMillion *float64          `json:"usd_per_million_output_tokens"`
 	OutputPerS    *float64          `json:"output_throughput_tok_s"`
+	PerUser       *float64          `json:"tokens_per_s_per_user,omitempty"`
 	Expected      *metrics.Expected `json:"expected,omitempty"`
 	Job           *Job              `json:"job,omitempty"`
 	Findings      metrics.Findings  `json:"findings,omitempty"` // only in the points of a sweep that are not slower
@@ -67,7 +68,7 @@ func (r *Row) Point(target *Target) Point {
 		Attainment: r.Attainment, Latency: r.LatencyAt(target),
 		Overloaded: r.Verdict(target) == slo.Overloaded,
 		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,
-		OutputPerS: Known(rate), Expected: r.Expected(), Job: job,
+		OutputPerS: Known(rate), PerUser: Known(PerUser(r.Figure(summarykey.MeanTPOTMs))), Expected: r.Expected(), Job: job,
 	}
 }
 

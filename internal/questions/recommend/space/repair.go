@@ -96,20 +96,37 @@ func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 // Repairs returns the defaults that a search would lower so that the servers of a prepared sweep start. It returns
 // nil if that does not help, or if the sweep varies more than the load.
 func Repairs(lab *sweep.Lab, base *config.Base, g sweep.Grid) []study.Repair {
+	s := scopeOfSweep(lab, base, g)
+	if s == nil {
+		return nil
+	}
+	return s.repair(s.Fixed, metrics.Aggregated).repairs
+}
+
+// LongestCall is [Traffic.LongestCall] for a sweep whose trace was opened. It is 0 if the sweep varies more than the load.
+func LongestCall(lab *sweep.Lab, base *config.Base, g sweep.Grid) int {
+	s := scopeOfSweep(lab, base, g)
+	if s == nil {
+		return 0
+	}
+	return s.Traffic.longestCall
+}
+
+// scopeOfSweep returns the only fleet of a sweep with its traffic, or nil.
+func scopeOfSweep(lab *sweep.Lab, base *config.Base, g sweep.Grid) *Scope {
 	if g.Searches() {
 		g = g.At(1)
 	}
 	b, err := g.Apply(base, g.Choice(0))
 	isOneFleet := g.Size() == 1 || len(g) == 1 && sweep.IsLoad(g[0].Name)
-	if err != nil || !isOneFleet {
+	if err != nil || !isOneFleet || lab.Trace(b) == nil {
 		return nil
 	}
 	traffic, err := readCalls(lab.Trace(b), b.Written())
 	if err != nil {
 		return nil
 	}
-	s := Scope{Constraints: Constraints{Base: b}, Lab: lab, Fixed: b, Traffic: traffic}
-	return s.repair(b, metrics.Aggregated).repairs
+	return &Scope{Constraints: Constraints{Base: b}, Lab: lab, Fixed: b, Traffic: traffic}
 }
 
 // setsAnywhere reports whether a key has a value, for all pools or for one.
