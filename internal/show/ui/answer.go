@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -78,8 +79,9 @@ func (s *Server) streamed(answer func(context.Context, *question, func(parts))) 
 // setup is what is known of one setup so far.
 type setup struct {
 	letter      string
-	repairs     []study.Repair // the defaults that were lowered so that its servers start
-	points      []study.Point  // in the order of their trials
+	layout      *study.Instance // the smallest that holds the requests, if the form leaves it open and one GPU does not
+	repairs     []study.Repair  // the defaults that were lowered so that its servers start
+	points      []study.Point   // in the order of their trials
 	knee        *study.Knee
 	deployments []metrics.Deployment
 	findings    metrics.Findings
@@ -151,10 +153,15 @@ func (u *setup) end(q *question, s *study.Sweep, err error) {
 		u.refusal = asRefusal(err)
 		return
 	}
-	*u = setup{letter: u.letter, repairs: u.repairs, points: s.Points, deployments: s.Deployments, sweep: s}
+	*u = setup{letter: u.letter, layout: u.layout, repairs: u.repairs, points: s.Points, deployments: s.Deployments, sweep: s}
 	if p := u.given(); p != nil {
 		u.findings = slices.Clone(p.Findings)
-		u.voids = p.Findings.Of(metrics.Void)
+		for i, f := range u.findings {
+			if u.cutsRequests(f.Advice.Key, f.Advice.Value) {
+				u.findings[i].Advice.Value = "" // its button then leads to the field
+			}
+		}
+		u.voids = u.findings.Of(metrics.Void)
 	}
 	if len(s.Knees) > 0 {
 		u.knee = &s.Knees[0]
@@ -162,8 +169,13 @@ func (u *setup) end(q *question, s *study.Sweep, err error) {
 	u.findings.Join(u.otherFindings(q)...)
 }
 
-// simulate runs the command of a setup, and makes each change to the setup through update. If the servers start only
-// with lower defaults, it runs the command again with those.
+// cutsRequests reports whether a setting is a context below the longest request.
+func (u *setup) cutsRequests(key, value string) bool {
+	return contextField.sets(key) && value != "" && u.sweep != nil && toNumber(value) < float64(u.sweep.LongestRequest)
+}
+
+// simulate runs the command of a setup, and makes each change to the setup through update. If the servers hold the
+// requests only with lower defaults, or on more GPUs where the form leaves that open, it runs the command again with those.
 func (s *Server) simulate(ctx context.Context, q *question, u *setup, update func(change func())) {
 	var result study.Sweep
 	err := s.program.ask(ctx, q.sweep(u), &result, func(e study.Event) {
@@ -171,12 +183,20 @@ func (s *Server) simulate(ctx context.Context, q *question, u *setup, update fun
 			update(func() { u.take(e) })
 		}
 	})
-	if result.Repairs != nil && u.repairs == nil {
-		update(func() { *u = setup{letter: u.letter, repairs: result.Repairs} })
-		s.simulate(ctx, q, u, update)
+	larger := result.Layout
+	if r, ok := errors.AsType[*refusal](err); ok && r.Shortage != nil {
+		larger = r.Shortage.Layout
+	}
+	switch {
+	case result.Repairs != nil && u.repairs == nil:
+		update(func() { *u = setup{letter: u.letter, layout: u.layout, repairs: result.Repairs} })
+	case larger != nil && u.layout == nil && q.leavesLayout(u.letter):
+		update(func() { *u = setup{letter: u.letter, layout: larger} })
+	default:
+		update(func() { u.end(q, &result, err) })
 		return
 	}
-	update(func() { u.end(q, &result, err) })
+	s.simulate(ctx, q, u, update)
 }
 
 // answer runs the command of each setup, and redraws the page after every event.

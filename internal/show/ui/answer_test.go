@@ -54,8 +54,8 @@ func TestAFieldThatDoesNotApplyIsRefused(t *testing.T) {
 
 func TestACardShowsTheFiguresOfTheJSON(t *testing.T) {
 	got := open(t, replying(swept(4, true))).post("/answer")
-	wantIn(t, visible(got["result-a"]), "Meets the SLO", "TTFT 321 ms", "TPOT 12.3 ms", "Capacity 1,234.5 requests/s", "3.75 to 1,234.5 under",
-		"$10.00 an hour", "$3.21/M", "weights 35.0")
+	wantIn(t, visible(got["result-a"]), "Meets the SLO", "TTFT 321 ms", "TPOT 12.3 ms", "Capacity 1,234.5 requests/s", "3.75 if the servers are 25 % slower",
+		"$10.00 an hour", "$3.21 per million", "weights 35.0")
 	wantIn(t, visible(got["headline"]), "Setup A (4 × H100-SXM) can serve 4 requests/s for $10.00 an hour")
 	wantIn(t, visible(got["result-a"]), "A caution.", "It may miss the SLO if the servers are 25 % slower")
 	wantIn(t, visible(got["charts"]), "SLO 2 s", "SLO 50 ms", "your load")

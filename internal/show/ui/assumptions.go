@@ -21,7 +21,7 @@ import (
 // isAboutLoad reports whether a finding tells how servers bore their load, which says nothing of a setup that would not start.
 func isAboutLoad(f metrics.Finding) bool {
 	return slo.OfStrain(f) || slices.Contains([]string{
-		"long_prompts", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
+		"long_prompts", "rejected", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
 	}, f.Code)
 }
 
@@ -31,9 +31,10 @@ func (u *setup) otherFindings(q *question) (found metrics.Findings) {
 	for _, f := range u.sweep.Findings {
 		own, p := u.trialWith(f)
 		isShown := u.voids.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
+		praises := f.Code == "long_prompts" && !u.meets() // it says that the fleet meets the SLO at a lower load
 		if p == nil {
 			found.Join(f)
-		} else if f.Weight != metrics.Note && !isShown && p.Load != nil {
+		} else if f.Weight != metrics.Note && !isShown && !praises && p.Load != nil {
 			found.Join(f.Reworded("At %s: %s", q.loadText(*p.Load), own.Text))
 		}
 	}
@@ -66,16 +67,15 @@ func (u *setup) scenarios() []study.Dependence {
 	return list
 }
 
-// capacityRange spans the capacity and those of all scenarios, or is "" if they are equal.
-func (u *setup) capacityRange() string {
-	loads := []float64{optional.Or(u.knee.Meets, 0)}
-	for _, d := range u.scenarios() {
-		loads = append(loads, optional.Or(d.Load, 0))
-	}
-	if slices.Min(loads) == slices.Max(loads) {
+// lowestCapacity names the scenario with the lowest capacity, or is "" if none differs from the setup's.
+func (u *setup) lowestCapacity() string {
+	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
+	others := lists.Where(u.scenarios(), func(d study.Dependence) bool { return load(d) != optional.Or(u.knee.Meets, 0) })
+	if others == nil {
 		return ""
 	}
-	return figure(slices.Min(loads)) + " to " + figure(slices.Max(loads)) + " under other assumptions"
+	lowest := slices.MinFunc(others, func(a, b study.Dependence) int { return cmp.Compare(load(a), load(b)) })
+	return figure(load(lowest)) + " " + lowest.Condition
 }
 
 // reversal names the scenarios that would change the verdict.

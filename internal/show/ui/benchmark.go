@@ -13,6 +13,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -110,6 +111,10 @@ func (s *Server) explained(ctx context.Context, q *question, x string, file uplo
 	}
 	if e.differs && !e.queued {
 		speed.Limits.Text = "" // it would read as the cause of the difference
+	}
+	if speed.WouldFit != nil {
+		u := s.simulated(ctx, q, x)
+		speed.WouldFit = lists.Where(speed.WouldFit, func(r remedy) bool { return !u.cutsRequests(contextField.key, r.settings()[contextField.key]) })
 	}
 	remedies := h.Div(h.Class("actions"), g.Map(speed.WouldFit, func(r remedy) g.Node { return q.change(x, r.settings()) }))
 	content := g.Group{paragraph(human.Join(" ", speed.Text, speed.Limits.Text)), paragraph(q.basis(x, file, speed.Server)),

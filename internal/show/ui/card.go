@@ -76,7 +76,7 @@ func (u *setup) outcome(q *question) g.Node {
 	return g.Group{
 		verdict(style, text, h.Span(g.Text(p.Percentile+":")),
 			latencyAt(p, "TTFT", p.TTFTMs, q.get(ttftField)), latencyAt(p, "TPOT", p.TPOTMs, q.get(tpotField))),
-		h.Div(h.Class("figures"), u.capacity(q), cost(p)), u.tokens(p),
+		h.Div(h.Class("figures"), u.capacity(q), cost(p)), u.tokens(*p, style == bad),
 		g.Iff(style == bad && p.Attainment != nil, func() g.Node {
 			if p.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
@@ -84,17 +84,28 @@ func (u *setup) outcome(q *question) g.Node {
 			return paragraph("At your load, " + human.Attainment(*p.Attainment) + " of the requests are fast enough.")
 		}),
 		g.Iff(u.refusal != nil, func() g.Node { return q.failure(u.letter, u.refusal) }),
-		g.If(style != unknown, u.reversal(q)),
+		g.If(style != unknown, u.reversal(q)), h.Div(h.Class("actions"), u.moreGPUs()),
 	}
 }
 
-// tokens gives the rate and the price of output tokens at the user's load, and at the capacity.
-func (u *setup) tokens(given *study.Point) g.Node {
+// tokens gives the rate and the price of output tokens at the user's load, and at the capacity. A load that misses the
+// SLO has no price.
+func (u *setup) tokens(given study.Point, misses bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
-		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(", ", tokensPerS(p), perMillion(p))))
+		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(" at ", tokensPerS(p), perMillion(p))))
 	}
-	hasCapacity := u.knee != nil && u.knee.At != nil
-	return h.Div(h.Class("tokens"), line("At your load", given), g.Iff(hasCapacity, func() g.Node { return line("At capacity", u.knee.At) }))
+	if misses {
+		given.USDPerMillion = nil
+	}
+	lines := g.Group{line("At your load", &given)}
+	switch k := u.knee; {
+	case k == nil || k.At == nil:
+	case k.Fails == nil:
+		lines = append(lines, line("At the highest load tried", k.At))
+	default:
+		lines = append(lines, line("At the SLO’s limit", k.At))
+	}
+	return h.Div(h.Class("tokens"), lines)
 }
 
 func tokensPerS(p *study.Point) string {
@@ -108,7 +119,7 @@ func perMillion(p *study.Point) string {
 	if p.USDPerMillion == nil {
 		return ""
 	}
-	return page.Dollars(*p.USDPerMillion) + "/M"
+	return page.Dollars(*p.USDPerMillion) + " per million"
 }
 
 // batch says when the setup ends the job, and what that costs.
@@ -126,19 +137,33 @@ func (u *setup) batch(q *question, p *study.Point) g.Node {
 		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", perMillion(p)+" output tokens")
 	}
 	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+figure(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), tokensPerS(p))
-	return g.Group{mark, h.Div(h.Class("figures"), duration, price),
+	return g.Group{mark, h.Div(h.Class("figures"), duration, price), h.Div(h.Class("actions"), u.moreGPUs()),
 		g.If(end != "", hint("On real servers, expect it to end after "+end+"."))}
 }
 
-// wouldNotStart gives the engine's reasons, and offers the context with which it would start.
+// shorterContext returns the context with which the servers would start, if that holds the longest request, or else 0.
+func (u *setup) shorterContext() int {
+	if len(u.deployments) != 1 || u.cutsRequests(contextField.key, strconv.Itoa(u.deployments[0].ContextThatFits)) {
+		return 0
+	}
+	return u.deployments[0].ContextThatFits
+}
+
+// moreGPUs offers the smallest layout that holds the requests, if the setup's does not.
+func (u *setup) moreGPUs() g.Node {
+	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node { return u.offerLayout(u.sweep.Layout) })
+}
+
+// wouldNotStart gives the engine's reasons, and offers the context or the layout with which it would start.
 func (u *setup) wouldNotStart(q *question) g.Node {
-	var offer g.Node
-	if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
-		tokens := u.deployments[0].ContextThatFits
-		offer = setter("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.of(u.letter).name: {strconv.Itoa(tokens)}})
+	offer := u.moreGPUs()
+	if tokens := u.shorterContext(); tokens > 0 {
+		offer = g.Group{offer, setter("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.of(u.letter).name: {strconv.Itoa(tokens)}})}
 		if u.deployments[0].MemoryShare > 0 {
 			offer = g.Group{offer, hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" + cacheSizeField.label + "” under “More settings”.")}
 		}
+	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
+		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
 	if context := q.get(contextField.of(u.letter)); u.findings.Has("beyond_context") && context != "" {
 		offer = g.Group{offer, setter("The server scales RoPE to this context", url.Values{ropeField.of(u.letter).name: {context}})}
@@ -176,11 +201,11 @@ func (u *setup) capacity(q *question) g.Node {
 	case k == nil || k.Meets == nil && k.Fails == nil:
 		return tile("capacity", name, human.Missing, "", "not found")
 	case k.Meets == nil:
-		return tile("capacity", name, "none", "", cmp.Or(u.capacityRange(), "no load that was tried meets the SLO"))
+		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacity(), "no load that was tried meets the SLO"))
 	case k.Fails == nil:
-		return tile("capacity", name, "≥\u00a0"+figure(*k.Meets), q.unitOf(*k.Meets), u.capacityRange())
+		return tile("capacity", name, "≥\u00a0"+figure(*k.Meets), q.unitOf(*k.Meets), u.lowestCapacity())
 	default:
-		return tile("capacity", name, figure(*k.Meets), q.unitOf(*k.Meets), u.capacityRange())
+		return tile("capacity", name, figure(*k.Meets), q.unitOf(*k.Meets), u.lowestCapacity())
 	}
 }
 
@@ -193,13 +218,18 @@ func cost(p *study.Point) g.Node {
 
 // memory draws the memory of each pool, and tells the script what the empty fields stand for.
 func (u *setup) memory(q *question) (nodes g.Group) {
+	if u.layout != nil {
+		nodes = append(nodes, hint(u.layout.Layout+" is the smallest layout that holds your requests."))
+	}
 	for _, d := range u.deployments {
 		if q.described(u.letter) || q.isCorrected() || len(u.deployments) > 1 {
 			nodes = append(nodes, hint("Simulated as "+human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
 		}
 		if d.Memory != nil {
 			memory := page.PoolMemory(d)
-			if d.Holds != nil && d.Instances > 1 {
+			if u.failsToStart() { // its mean request would leave out the rejected ones
+				memory.Remark = ""
+			} else if d.Holds != nil && d.Instances > 1 {
 				memory.Remark += fmt.Sprintf(" across %d replicas", d.Instances)
 			}
 			memory.Colour = u.colour()

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -13,7 +14,7 @@ func TestRequestsAtOnceAreALoad(t *testing.T) {
 	closed := strings.Replace(swept(4, true), `"arrival.rate":2`, `"arrival.mode":"concurrency","arrival.concurrency":2`, 1)
 	s := open(t, replying(closed))
 	got := s.post("/answer", "axis", "concurrency")
-	wantIn(t, visible(got["headline"]), "can serve 4 requests at once")
+	wantIn(t, visible(got["headline"]), "can serve 4 concurrent requests")
 	if strings.Contains(got["result-a"], "problem") {
 		t.Error(got["result-a"])
 	}
@@ -27,7 +28,8 @@ func TestACardSaysWhatTheProgramUsed(t *testing.T) {
 
 func TestASetupThatWouldNotStartHasNoCautionsOnItsLoad(t *testing.T) {
 	got := open(t, replying(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[
-		{"code":"long_prompts","weight":"caution","text":"These misses."},{"code":"tight_memory","weight":"caution","text":"Little is left."}]}`)).post("/answer")
+		{"code":"long_prompts","weight":"caution","text":"These misses."},{"code":"rejected","weight":"caution","text":"Rejected."},
+		{"code":"tight_memory","weight":"caution","text":"Little is left."}]}`)).post("/answer")
 	if notes := visible(got["result-a"]); notes != "✕ Would not start Little is left." {
 		t.Error(notes)
 	}
@@ -80,13 +82,13 @@ func TestCautionsStayInViewAndNotesAreThoseOfTheUsersLoad(t *testing.T) {
 	expect.Same(t, "findings", rest, "E. At 9 requests/s: C. Assumptions Mine. Of the sweep.")
 }
 
-func TestACardHasOneCapacityAndOneRange(t *testing.T) {
+func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 	const scenarios = `"depends_on":[{"condition":"if bursty","harder":true,"moves":true,"load":1.25},{"condition":"if equal","moves":true,"load":2000},
 		{"condition":"if long","harder":true,"moves":true,"load":777},{"condition":"if idle","load":9999}],"knees"`
 	for meets, reversal := range map[bool]string{true: "It may miss the SLO if bursty, or if the servers are 25 % slower.", false: "It may meet the SLO if equal."} {
 		got := open(t, replying(strings.Replace(swept(4, meets), `"knees"`, scenarios, 1))).post("/answer")
 		shown, folded, _ := strings.Cut(got["result-a"], "<details")
-		wantIn(t, visible(shown), "Capacity 1,234.5 requests/s 1.25 to 2,000 under other assumptions", reversal)
+		wantIn(t, visible(shown), "Capacity 1,234.5 requests/s 1.25 if bursty", reversal)
 		for _, capacity := range []string{"777", "3.75"} {
 			wantIn(t, visible(folded), "The capacity is "+capacity+" requests/s if")
 			expect.Same(t, capacity+" is in view", strings.Contains(visible(shown), capacity), false)
@@ -124,4 +126,53 @@ func TestACautionOfOtherLoadsIsThatOfTheOneNearestToTheCapacity(t *testing.T) {
 	got := open(t, replying(`{"deployments":[{}],"knees":[{"meets":8}],"findings":[{"code":"c"}],"points":[{"load":4,"purpose":"given","status":"ok","gpus":1},
 		{"load":1,"findings":[{"code":"c","text":"Low."}]},{"load":9,"findings":[{"code":"c","text":"Near."}]},{"load":16,"findings":[{"code":"c","text":"High."}]}]}`)).post("/answer")
 	wantIn(t, visible(got["result-a"]), "At 9 requests/s: Near.")
+}
+
+func TestASetupThatMissesTheSLOGetsNoPriceAndNoPraiseForThatLoad(t *testing.T) {
+	for _, meets := range []bool{true, false} {
+		text := strings.NewReplacer(`"code":"other","weight":"void"`, `"code":"long_prompts","text":"It sacrifices."`,
+			`"text":"A caution."`, `"code":"long_prompts"`, `"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`).Replace(swept(4, meets))
+		card := visible(open(t, replying(text)).post("/answer")["result-a"])
+		wantIn(t, card, "At the SLO’s limit: $7.77 per million")
+		expect.Same(t, card, strings.Contains(card, "$3.21"), meets)
+		expect.Same(t, card, strings.Contains(card, "It sacrifices."), meets)
+	}
+}
+
+// tooSmall is a sweep whose servers would start with a context of 6,144 tokens, or on two GPUs.
+func tooSmall(longestRequest string) string {
+	return `{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start",
+		"findings":[{"weight":"void","text":"No start.","advice":{"key":"engine.max_model_len","value":"6144"}}]}],
+		"deployments":[{"context_that_fits":6144}],"longest_request":` + longestRequest + `,
+		"layout":{"gpus":2,"layout":"TP2","settings":{"engine.tensor_parallel_size":2}}}`
+}
+
+func TestNoButtonOffersAContextBelowTheLongestRequest(t *testing.T) {
+	for longest, offers := range map[string]bool{"6144": true, "6145": false} {
+		s := open(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
+			answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": `{"would_fit":[{"settings":["engine.max_model_len=6144"]}]}`}
+			_, err := io.WriteString(stdout, cmp.Or(answers[args[0]], tooSmall(longest)))
+			return err
+		})
+		_, id := s.drop("pasted.txt", "a")
+		got := s.post("/answer", "a.tp", "1", "benchmark", id)
+		wantIn(t, visible(got["result-a"]), "Use 2 GPUs")
+		for _, part := range []string{"result-a", "explained"} {
+			expect.Same(t, part+" with "+longest, strings.Contains(got[part], "a.context=6144"), offers)
+		}
+	}
+}
+
+func TestOnlyAnOpenLayoutBecomesTheSmallestThatHoldsTheRequests(t *testing.T) {
+	const noFit = `{"schema":"reprise.error","shortage":{"layout":{"gpus":2,"layout":"TP2","settings":{"engine.tensor_parallel_size":2}}}}`
+	for _, first := range []string{tooSmall("9000"), noFit} {
+		s := open(t, searching("{}", map[string]string{"sweep": first, "--tp=2": swept(2, true)}))
+		got := s.post("/answer", "a.tp", "")
+		wantIn(t, visible(got["result-a"]), "Meets the SLO", "TP2 is the smallest layout")
+		wantIn(t, visible(got["commands"]), "--tp 2")
+		for _, stated := range [][]string{{"a.tp", "1"}, {"a.line", "vllm serve m"}, {"a.kvsize", "3"}} {
+			shown := visible(s.post("/answer", append([]string{"a.tp", ""}, stated...)...)["commands"])
+			expect.Same(t, shown, strings.Contains(shown, "--tp 2"), false)
+		}
+	}
 }

@@ -8,65 +8,20 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
-	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// The axes of latency end at a multiple of the SLO. That of the load takes in the user's load only up to a
-// multiple of the highest capacity, because the curves would otherwise shrink to a line.
+// The axes end at multiples: those of latency of the SLO, that of attainment of the misses which the SLO allows, and that
+// of the load of the highest capacity. They go on to take in the user's load only up to a larger multiple, because the
+// curves would otherwise shrink to a line.
 const (
-	beyondSLO      = 1.5
-	beyondCapacity = 1.3
-	farthestLoad   = 4
+	beyondSLO, farthestLatency   = 1.5, 3
+	beyondMisses, mostMisses     = 4, 10
+	beyondCapacity, farthestLoad = 1.3, 8
 )
-
-// latency is what a chart shows.
-type latency struct {
-	title string
-	bound field
-	of    func(study.Point) *float64
-}
-
-var latencies = []latency{
-	{"Time to first token", ttftField, func(p study.Point) *float64 { return p.TTFTMs }},
-	{"Time per output token", tpotField, func(p study.Point) *float64 { return p.TPOTMs }},
-}
-
-// colour returns the setup's place among the colours of runs.
-func (u *setup) colour() int { return slices.Index(letters, u.letter) + 1 }
-
-// curve returns a latency by rising load. Of two trials at one load, the later is the longer run. The curve ends at
-// the first load that fails, because beyond it a latency depends on the length of the run.
-func (u *setup) curve(l latency, slower bool) (line [][2]float64) {
-	points := lists.Where(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
-	slices.Reverse(points)
-	slices.SortStableFunc(points, func(a, b study.Point) int { return cmp.Compare(*a.Load, *b.Load) })
-	for _, p := range slices.CompactFunc(points, func(a, b study.Point) bool { return *a.Load == *b.Load }) {
-		if ms := l.of(p); ms != nil {
-			line = append(line, [2]float64{*p.Load, *ms})
-		}
-		if p.Meets != nil && !*p.Meets && p.Purpose != study.OnCurve { // such a point does not bound the capacity either
-			break
-		}
-	}
-	return line
-}
-
-func (u *setup) series(l latency, load float64) page.Series {
-	line := u.curve(l, false)
-	s := page.Series{Colour: u.colour(), Run: u.colour(), Line: line, Band: page.Between(line, u.curve(l, true))}
-	for _, at := range line {
-		mark := page.Mark{Run: s.Run, At: at, Small: at[0] != load}
-		if u.knee != nil && u.knee.Meets != nil && at[0] == *u.knee.Meets {
-			mark.Name = "capacity"
-			mark.Letter = strings.ToUpper(u.letter)
-		}
-		s.Marks = append(s.Marks, mark)
-	}
-	return s
-}
 
 // reach returns the end of the axis of the load.
 func reach(setups []*setup, load float64) (end float64) {
@@ -87,39 +42,115 @@ func reach(setups []*setup, load float64) (end float64) {
 	return end
 }
 
-// charts draws the latencies against the load. The style sheet shows one band: the leader's, or that of the card under the pointer.
+// loadCharts holds what the charts of some setups that ran have in common.
+type loadCharts struct {
+	*question
+	setups []*setup
+	x      page.Axis
+}
+
+// charts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
 func charts(q *question, setups []*setup) g.Node {
-	lead, _ := leader(setups)
-	if lead == nil || q.isBatch() {
+	c := loadCharts{question: q, setups: ran(setups)}
+	if len(c.setups) == 0 || q.isBatch() {
 		return nil
 	}
-	setups = ran(setups)
-	load := q.load()
-	x := page.Axis{Max: reach(setups, load)}
+	c.x = page.Axis{Label: q.unit(), Max: reach(c.setups, q.load())}
 	if q.axis() == byConcurrency || q.axis() == byUsers {
-		x.Unit = "count"
+		c.x.Unit = "count"
 	}
-	axis := q.unit()
-	if load > x.Max {
-		axis += "; your load of " + figure(load) + " lies far to the right"
+	if q.load() > c.x.Max {
+		c.x.Label += "; your load of " + figure(q.load()) + " lies far to the right"
 	}
-	plots := g.Map(latencies, func(l latency) g.Node {
-		p := page.Plot{
-			Key: l.bound.name, Title: l.title + ", " + lead.given().Percentile, Empty: "No request has this time.",
-			X: x, Y: page.Axis{Unit: "ms"}, Here: &page.Rule{Label: "your load", At: load},
-		}
-		if ms := toNumber(q.get(l.bound)); ms > 0 {
-			p.Y.Max = beyondSLO * ms
-			p.Limit = &page.Rule{Label: "SLO " + human.Bound(ms), At: ms}
-		}
-		for _, u := range setups {
-			if s := u.series(l, load); s.Line != nil {
+	key := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
+	return h.Section(h.Class("panel"),
+		page.Toolbar(key(chip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), key(h.I(h.Class("dot")), "at your load"),
+			key(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
+		h.Div(h.Class("plots"), c.attainment(), c.cost(), c.latency("Time to first token", ttft, ttftField), c.latency("Time per output token", tpot, tpotField)),
+		hint("A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. The curves even out the noise between runs."))
+}
+
+// chart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
+func chart(p page.Plot, slo string, notes ...g.Node) g.Node {
+	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
+}
+
+// againstLoad returns the plot of a measure, without its y axis, and the values at the user's load.
+func (c loadCharts) againstLoad(key, title string, m measure) (p page.Plot, atLoad []float64) {
+	p = page.Plot{Key: key, Title: title, Empty: "No request has this figure.", X: c.x, Here: &page.Rule{Label: "your load", At: c.load()}}
+	for _, slower := range []bool{true, false} {
+		for _, u := range c.setups {
+			if s := u.curve(m, slower, c.load()); s.Line != nil {
 				p.Series = append(p.Series, s)
 			}
 		}
-		return page.HTMLPlot(p, 440, 220, page.Paragraph("axis", axis))
-	})
-	return h.Section(h.Class("panel lead-"+lead.letter), h.Div(h.Class("plots"), plots),
-		page.Toolbar(page.LegendKey("soft", g.Text("predicted")), page.BandKey("soft", "on servers up to "+slowerLabel),
-			h.Span(h.Class("key"), chip(lead.letter), g.Text("capacity: the highest load that meets the SLO"))))
+	}
+	for _, u := range c.setups {
+		if value := m.of(*u.given()); value != nil {
+			atLoad = append(atLoad, *value)
+		}
+	}
+	return p, atLoad
+}
+
+func (c loadCharts) attainment() g.Node {
+	const margin = 0.04 // of the axis, so that a line along 100 % stays whole
+	p, atLoad := c.againstLoad("attainment", "Requests within the SLO", attainment)
+	target := toNumber(c.get(attainField)) / 100
+	var notes g.Group
+	for _, u := range c.setups {
+		if u.sweep != nil { // a configuration may set what the field cannot hold
+			target = cmp.Or(u.sweep.Target.Attain, target)
+		}
+		points, knee := u.trials(false)
+		if slices.ContainsFunc(points, func(p study.Point) bool {
+			return isAt(p, knee.Fails) && p.Overloaded && optional.Or(p.Attainment, 0) >= target
+		}) {
+			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(u.letter)+" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
+		}
+	}
+	allowed := max(1-target, 0.001)
+	misses := 1 - slices.Min(append(atLoad, 1))
+	span := min(max(beyondMisses*allowed, 1.15*misses), mostMisses*allowed, 1)
+	p.Y = page.Axis{Unit: "share", From: 1 - span, Max: 1 + float64(margin*span)}
+	p.Floor = &page.Rule{At: target}
+	return chart(p, "SLO "+human.Percent(target), notes)
+}
+
+func (c loadCharts) latency(title string, m measure, bound field) g.Node {
+	p, atLoad := c.againstLoad(bound.name, title+", "+c.setups[0].given().Percentile, m)
+	p.Y.Unit = "ms"
+	ms := toNumber(c.get(bound))
+	if ms == 0 { // far beyond the capacity, a latency would dwarf those that matter
+		for _, s := range p.Series {
+			for _, mark := range s.Marks {
+				p.Y.Max = max(p.Y.Max, beyondSLO*mark.At[1])
+			}
+		}
+		return chart(p, "")
+	}
+	p.Y.Max = min(max(beyondSLO*ms, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*ms)
+	p.Limit = &page.Rule{At: ms}
+	return chart(p, "SLO "+human.Bound(ms))
+}
+
+func (c loadCharts) cost() g.Node {
+	p := page.Plot{
+		Key: "cost", Title: "Cost of a million output tokens", Y: page.Axis{Unit: page.USD, Log: true},
+		X: page.Axis{Label: "tokens/s per user, at the loads that meet the SLO"},
+	}
+	var missing []string
+	for _, u := range c.setups {
+		name := "Setup " + strings.ToUpper(u.letter)
+		if s := u.tradeOff(c.load()); s.Line != nil {
+			p.Series = append(p.Series, s)
+		} else if optional.Or(u.given().USDPerHour, 0) == 0 {
+			missing = append(missing, name+" has no price: enter its “"+priceField.label+"”.")
+		} else if u.ended() {
+			missing = append(missing, name+" has no curve: that takes a load which meets the SLO.")
+		}
+	}
+	p.Empty = strings.Join(missing, " ")
+	p.X.From, _ = p.Extent(0)
+	return chart(p, "", hint(p.Empty))
 }

@@ -121,6 +121,11 @@ func (q *question) withTraffic(c command, x string) command {
 // A batch has only one run.
 func (q *question) sweep(u *setup) command {
 	c := q.server("sweep", u.letter, setupFields...)
+	for _, f := range layoutFields {
+		if u.layout != nil && u.layout.Settings[f.key] > 0 {
+			c = c.with(f.argument(strconv.Itoa(u.layout.Settings[f.key])))
+		}
+	}
 	for _, r := range u.repairs {
 		c = c.with("--set=" + r.Key + "=" + strconv.Itoa(r.Value))
 	}

@@ -48,11 +48,12 @@ var modelField = field{name: "model", label: "Model", example: "llama-3.1-70b", 
 var (
 	inputField  = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
 	outputField = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
-	spreadField = field{name: "spread", label: "Length spread", key: "trace.spread", takesOthers: true,
-		options: []option{{value: "", text: "wide (1)", group: "If not set"}, {value: "1", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}},
-		help:    "Real lengths vary about as much as their mean; those of benchmarks are often equal, as are those of a batch unless you choose. The number is their coefficient of variation"}
+	spreadField = field{name: "spread", label: "Lengths vary", key: "trace.spread", takesOthers: true,
+		options: []option{{value: "", text: "by 100 %", group: "If not set"}, {value: "1.3", text: "by 130 %"}, {value: "1", text: "by 100 %"},
+			{value: "0.6", text: "by 60 %"}, {value: "0.5", text: "by 50 %"}, {value: "0", text: "not at all"}},
+		help: "Their standard deviation, as a share of their mean. Real lengths vary by about 100 %; those of benchmarks are often equal, as are those of a batch unless you choose"}
 	prefixField  = field{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
-	cachedField  = field{name: "cached", label: "Earlier turns", unit: "%", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
+	cachedField  = field{name: "cached", label: "Earlier turns", unit: "% of prompt", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
 	pauseField   = field{name: "pause", label: "Think time", unit: "s", example: "30", needed: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
 	contentField = field{name: "content", label: "Prompt content", key: "latency.routing", options: []option{{value: "", text: "real text"}, {value: "random", text: "random tokens"}}, help: "In an MoE model, the random tokens of a benchmark choose other experts than text does"}
 	imageFields  = []field{
@@ -65,11 +66,11 @@ var (
 var (
 	loadField = field{name: "load", label: "Your peak load", example: "4", needed: true}
 	axisField = field{name: "axis", label: "Counted as", example: byRate, needed: true, options: []option{
-		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "at once"}, {value: byUsers, text: "users, agents"},
-		{value: byScale, text: "× a log"}, {value: byBatch, text: "a batch"}}}
-	burstsField = field{name: "bursts", label: "Bursts", key: "arrival.cv", flag: "cv", takesOthers: true,
-		help:    "The coefficient of variation of the gaps between requests",
-		options: []option{{value: "", text: "Poisson (1)"}, {value: "2", text: "moderate (2)"}, {value: "6", text: "heavy (6)"}}}
+		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "concurrent requests"}, {value: byUsers, text: "users or agents"},
+		{value: byScale, text: "multiples of a log"}, {value: byBatch, text: "a batch"}}}
+	burstsField = field{name: "bursts", label: "Requests arrive", key: "arrival.cv", flag: "cv", takesOthers: true,
+		help:    "The gaps between requests have a coefficient of variation of 1 at random (a Poisson process), 2 in bursts, and 6 in big bursts",
+		options: []option{{value: "", text: "at random"}, {value: "2", text: "in bursts"}, {value: "6", text: "in big bursts"}}}
 	scaleField  = field{name: "scale", label: "Your peak load", unit: "× the log", example: "1", needed: true, key: "arrival.scale"}
 	countField  = field{name: "count", label: "Requests", example: "10000", needed: true, key: "limits.requests", flag: "limit"}
 	copiesField = field{name: "copies", label: "Batch", unit: "× the log", example: "1", needed: true, key: "arrival.scale", flag: "scale"}
@@ -103,7 +104,7 @@ var (
 	ttftField     = field{name: "ttft", label: "First token (TTFT)", unit: "ms", example: "2000", key: "sla.ttft_ms", help: "Time to first token: how long a user waits for the answer to begin"}
 	tpotField     = field{name: "tpot", label: "Per token (TPOT)", unit: "ms", example: "50", key: "sla.itl_ms", otherKey: "sla.tpot_ms", help: "Time per output token: how fast the answer then appears"}
 	deadlineField = field{name: "deadline", label: "Deadline", unit: "h", help: "The time in which the whole batch must end"}
-	attainField   = field{name: "attain", label: "Met by", example: "95", needed: true, key: "sla.attain", flag: "attain", suffix: "%", options: []option{
+	attainField   = field{name: "attain", label: "Share that must be this fast", example: "95", needed: true, key: "sla.attain", flag: "attain", suffix: "%", options: []option{
 		{value: "50", text: "half of the requests"}, {value: "90", text: "90 % of the requests"}, {value: "95", text: "95 % of the requests"}, {value: "99", text: "99 % of the requests"}}}
 )
 
@@ -112,7 +113,7 @@ var (
 	gpuField = field{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
 	tpField  = field{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp",
 		options: listed("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
-		help:    "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs"}
+		help:    "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs. If you leave it empty, the setup gets the smallest layout that holds your requests"}
 	instancesField = field{name: "instances", label: "Replicas", example: "1", key: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
 	priceField     = field{name: "price", label: "$/GPU-hour", example: "2.50", key: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
 	engineField    = field{name: "engine", label: "Engine", key: "engine.backend", flag: "engine", options: listed("")}
@@ -131,9 +132,11 @@ var (
 	routerField    = field{name: "router", label: "Router", key: "cluster.router.mode", flag: "router", options: listed(""), help: "How a request finds its replica"}
 	workloadField  = field{name: "workload", label: "Server in the files", form: regexp.MustCompile(`^\w[\w./-]*$`), flag: "workload", help: "The name of a service or workload, if the files hold several"}
 
-	mainFields  = []field{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheField, contextField}
-	moreFields  = []field{dpField, epField, ppField, seqsField, budgetField, cacheSizeField, ropeField}
-	setupFields = slices.Concat([]field{gpuField}, mainFields, moreFields, []field{routerField, workloadField})
+	mainFields = []field{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheField, contextField}
+	moreFields = []field{dpField, epField, ppField, seqsField, budgetField, cacheSizeField, ropeField}
+	// layoutFields are those that the smallest layout fills.
+	layoutFields = []field{tpField, ppField, epField}
+	setupFields  = slices.Concat([]field{gpuField}, mainFields, moreFields, []field{routerField, workloadField})
 
 	// lineField never comes from a URL: it may hold keys, and it names folders that the program reads.
 	lineField = field{name: "line", label: "Launch line", flag: "server-command"}

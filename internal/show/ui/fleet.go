@@ -78,6 +78,13 @@ func (q *question) neededToSearch(cards []*setup) (f field, why string) {
 	if q.isBatch() && q.get(deadlineField) == "" {
 		return deadlineField, "Any fleet ends a batch at some time, so give a deadline."
 	}
+	for _, other := range q.others() {
+		if q.get(other.gpu) == "" {
+			return other.gpu, "A price has no GPU type."
+		} else if q.get(other.price) == "" {
+			return other.price, strings.ToUpper(q.get(other.gpu)) + " has no price to compare."
+		}
+	}
 	prices := q.prices(cards)
 	for _, u := range cards {
 		if u.gpu(q) == "" {
@@ -119,7 +126,7 @@ func (o *outcome) scope() string {
 	for _, gpu := range slices.Sorted(maps.Keys(prices)) {
 		offers = append(offers, human.Join(" at $", strings.ToUpper(gpu), prices[gpu]))
 	}
-	text := "The search covers " + strings.Join(offers, " and ") + ". It keeps each setup’s GPU, model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
+	text := "The search covers " + page.ListOf(offers) + ". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
 	for _, u := range o.cards {
 		if o.isDeployed(u.letter) {
 			text += " For " + strings.ToUpper(u.letter) + ", however, it " + o.routerScope(u) + "."
@@ -182,6 +189,9 @@ func (s *Server) cheapest(o *outcome) g.Node {
 			text += ", with your KV cache size"
 		}
 		reports = append(reports, g.If(one.err == nil, reportLink(one.id, text)))
+	}
+	if o.others() == nil {
+		reports = append(reports, button("Add other GPU types", h.Data("lead", otherGPUs[0].gpu.name)))
 	}
 	best := o.best()
 	if best == nil {

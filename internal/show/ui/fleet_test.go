@@ -55,6 +55,11 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 		{[]string{"b.gpu", "l4", "b.weights", "int4"}, []string{"70b --input.*--gpu=h100-sxm ", "weights=int4 .*--gpu=l4 "}},
 		{[]string{"a.kvsize", "1"}, []string{"--tp=4 --set=engine.kv_cache_memory_bytes=1073741824", "70b --input.*--vary=tp=1,2,8"}},
 		{[]string{"b.gpu", "l4", "b.price", ""}, nil},
+		{[]string{"other2", "l4", "other2-price", "$0.8"}, []string{"--rate=4 --gpu=h100-sxm,l4 --price=h100-sxm=2.50,l4=0.8"}},
+		{[]string{"other1", "l4", "other1-price", "1", "a.kvsize", "1"}, []string{"memory_bytes.*--gpu=h100-sxm ", "tp=1,2,8 --gpu=h100-sxm ", "--rate=4 --gpu=l4 "}},
+		{[]string{"other1", "l4"}, nil},
+		{[]string{"other1-price", "1"}, nil},
+		{[]string{"other1", "/etc/gpu.yaml", "other1-price", "1"}, nil},
 	} {
 		s := open(t, searching("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
 		s.post("/fleet", c.form...)
@@ -63,6 +68,12 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 			t.Errorf("%q: ran %q", c.form, searches)
 		}
 	}
+}
+
+func TestAWinnerOnAnotherGPUTypeGetsItsPrice(t *testing.T) {
+	s := open(t, searching(threeReplicas, map[string]string{"--instances=3": swept(3, true)}))
+	set := sets(s.post("/fleet", "other1", "l4", "other1-price", "0.8")["fleet"])[0]
+	wantIn(t, set.Encode(), "b.gpu=l4&", "b.price=0.8&")
 }
 
 func TestEveryWinnerGoesIntoACard(t *testing.T) {

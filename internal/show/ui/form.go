@@ -31,10 +31,11 @@ func (s *Server) document(v values) g.Node {
 			h.Header(
 				h.Div(h.ID("headline"), h.Role("status"), statement("Simulating…", "", h.NoScript(g.Text("This page needs JavaScript.")))),
 				button("Find the cheapest fleet", h.ID("search"), h.Class("primary"))),
-			h.Aside(f.model(), f.traffic(), f.slo(), h.Div(h.ID("runs"))),
+			h.Aside(f.model(), f.traffic(), f.slo(), f.otherGPUs(), h.Div(h.ID("runs"))),
 			h.Main(
 				h.Div(h.ID("fleet")), h.Div(h.ID("explained")),
 				h.Div(h.Class("setups"), g.Map(letters, f.card), button("+ Compare another setup", h.ID("add"))),
+				h.P(h.ID("gigabytes"), h.Class("hint"), g.Text("Memory is in GB of 10⁹ bytes. Vendors count in GiB, so an “80 GB” H100 has 85 GB.")),
 				h.Div(h.ID("charts")), h.Div(h.ID("commands")))))))
 }
 
@@ -52,9 +53,10 @@ func (f form) traffic() g.Node {
 		logSlot.place(),
 		h.Div(h.ID("columns"), f.grid(columnFields, "")),
 		h.Div(h.ID("labels"), f.control(matchField, "")),
-		f.grid([]field{loadField, scaleField, countField, copiesField, axisField,
-			inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
-		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Requests at once are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
+		f.workloads(),
+		h.Div(h.ID("amount"), f.grid([]field{loadField, scaleField, countField, copiesField, axisField}, "")),
+		f.grid([]field{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
+		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Concurrent requests are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
 		h.Div(h.Data("when", "log-users"), h.Hidden(""), hint("Each user or agent repeats the tasks of the log, with their pauses.")),
 		h.Details(f.when(imageFields[0]), h.Summary(g.Text("Images and random tokens")), f.grid(imageFields, ""), f.control(contentField, "")),
 		benchmarkSlot.place(),
@@ -118,19 +120,21 @@ func (f form) grid(fields []field, x string) g.Node {
 // control draws a field, which belongs to the setup x unless that is "".
 func (f form) control(one field, x string) g.Node {
 	options := f.catalogue.options(one)
+	isOfTraffic := x == "" && one.key != gpuField.key && one.key != priceField.key
 	if x != "" {
 		one = one.of(x)
 	}
 	value := f.get(one)
 	common := g.Group{h.Name(one.name), g.If(one.example != "", h.Data("example", one.example)), g.If(one.column != "", h.ID(one.name))}
-	input := h.Input(common, h.Value(value), g.If(one.form == nil, g.Attr("inputmode", "decimal")), g.If(!one.needed, h.Placeholder("none")))
+	empty := cmp.Or(map[string]string{"%": "0"}[one.suffix], "none")
+	input := h.Input(common, h.Value(value), g.If(one.form == nil, g.Attr("inputmode", "decimal")), g.If(!one.needed, h.Placeholder(empty)))
 	if options != nil {
 		if x != "" && options[0].value == "" { // the script labels it with the value in use, which the menu also offers
 			options[0].group = "If not set"
 		}
 		input = h.Select(common, menu(options, value))
 	}
-	return h.Label(g.If(x == "", f.when(one)), g.If(one.help != "", h.Title(one.help)), h.Span(g.Text(one.label)),
+	return h.Label(g.If(isOfTraffic, f.when(one)), g.If(one.help != "", h.Title(one.help)), h.Span(g.Text(one.label)),
 		h.Div(h.Class("unit"), input, g.If(one.unit != "", h.I(g.Text(one.unit)))))
 }
 

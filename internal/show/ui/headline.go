@@ -92,6 +92,8 @@ func headline(q *question, setups []*setup) g.Node {
 		return statement("No setup here meets the SLO at "+load, "Add GPUs or replicas, or let Reprise find the cheapest fleet that does.")
 	case u.knee != nil && u.knee.Meets != nil:
 		return statement(fleet+" misses the SLO at "+load, "It can take "+q.loadText(*u.knee.Meets)+". Add replicas, or let Reprise find the cheapest fleet. "+basis)
+	case u.knee != nil && u.knee.Fails != nil:
+		return statement(fleet+" misses the SLO at "+load, "So does every load that was tried. Allow more time, or give a replica more or faster GPUs. "+basis)
 	default:
 		return statement(fleet+" misses the SLO at "+load, basis)
 	}
@@ -136,7 +138,9 @@ func nothingRuns(q *question, setups []*setup) g.Node {
 		return statement("None of these setups can run", "Each setup says why.")
 	case r != nil && r.Shortage != nil:
 		return statement(q.modelOf(u.letter, r.Shortage.Model)+" does not fit on setup A", "Each GPU lacks "+gigabytes(r.Shortage.Excess)+". Use more GPUs, larger ones or smaller weights.")
-	case len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0:
+	case len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 && u.shorterContext() == 0:
+		return statement(q.modelOf(u.letter, u.deployments[0].Model)+" fits on setup A, but your longest requests do not", "The server would not start. Use more GPUs or an fp8 KV cache.")
+	case u.shorterContext() > 0:
 		return statement(q.modelOf(u.letter, u.deployments[0].Model)+" fits on setup A, but its context does not", "The server would not start. Limit the context, or use more GPUs or an fp8 KV cache.")
 	}
 	return statement("Setup A cannot run", "The reason is shown below.")

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 )
@@ -28,7 +29,7 @@ func (f field) plainNumber(text string) (plain string, ok bool) {
 	}
 	isFactor := f.key == scaleField.key && (unit == "x" || unit == "X" || unit == "×")
 	isPrice := f.key == priceField.key && unit == "$"
-	if unit == "" || unit == f.unit || isFactor || isPrice {
+	if unit == "" || unit == cmp.Or(f.suffix, f.unit) || isFactor || isPrice {
 		return plain, number.MatchString(plain)
 	}
 	factor := multiples[unit]

@@ -150,6 +150,15 @@ func (q *question) isCorrected() bool {
 	return slices.ContainsFunc(q.files[fittedFile], func(u upload) bool { return u.model != "" })
 }
 
+// leavesLayout reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
+// size is given, has a layout of its own.
+func (q *question) leavesLayout(x string) bool {
+	isStated := q.get(tpField.of(x)) != "" || q.described(x) || q.files[settingsSlot.of(x).name] != nil
+	isMeasured := x == letters[0] && (q.files[benchmarkFile] != nil || q.needsRebuilding())
+	hasOwnFigures := q.isCorrected() && q.usesFit(x) || q.get(cacheSizeField.of(x)) != ""
+	return !isStated && !isMeasured && !hasOwnFigures
+}
+
 // readFields gives each field its plain value.
 func (s *Server) readFields(q *question) *refusal {
 	unread := maps.Clone(q.values)
@@ -172,6 +181,16 @@ func (s *Server) readFields(q *question) *refusal {
 			if f.column != "" {
 				f.options = q.columns()
 			}
+			value, r := s.check(f, q.get(f))
+			if r != nil {
+				return r
+			}
+			q.set(f, value)
+		}
+	}
+	for _, other := range otherGPUs {
+		for _, f := range []field{other.gpu, other.price} {
+			delete(unread, f.name)
 			value, r := s.check(f, q.get(f))
 			if r != nil {
 				return r

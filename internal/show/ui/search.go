@@ -60,14 +60,19 @@ func (one *search) costsMoreThan(usd float64) bool {
 	return !one.from.isBatch() && !slices.ContainsFunc(one.gpus, func(gpu string) bool { return toNumber(one.prices[gpu]) <= usd })
 }
 
-// prices returns the GPUs of the setups, each with the lowest price that they give it, or with "".
+// prices returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or with "".
 func (q *question) prices(setups []*setup) map[string]string {
 	prices := map[string]string{}
-	for _, u := range setups {
-		gpu, price := u.gpu(q), q.get(priceField.of(u.letter))
+	offer := func(gpu, price string) {
 		if prices[gpu] == "" || price != "" && toNumber(price) < toNumber(prices[gpu]) {
 			prices[gpu] = price
 		}
+	}
+	for _, u := range setups {
+		offer(u.gpu(q), q.get(priceField.of(u.letter)))
+	}
+	for _, other := range q.others() {
+		offer(q.get(other.gpu), q.get(other.price))
 	}
 	return prices
 }
@@ -92,32 +97,36 @@ func (q *question) isDeployed(x string) bool {
 	return ofKind(q.files[serverSlot.of(x).name], deploymentFile) != nil
 }
 
-// searches returns one search for each setup's own settings, so that the order of the cards decides nothing.
+// searches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
+// has the other GPU types.
 func (q *question) searches(setups []*setup) (all []*search) {
 	for _, u := range setups {
 		x := u.letter
 		from := q.unsearched(x)
-		add := func(kept []field, args ...string) {
+		add := func(from *question, gpu string, kept []field, args ...string) {
 			if q.isDeployed(x) { // or the router of the files would stay
 				kept = append(slices.Clip(kept), routerField)
 			}
 			base := from.recommend(x, kept).with(args...)
 			i := slices.IndexFunc(all, func(other *search) bool { return other.base.key() == base.key() })
 			if i < 0 {
-				all = append(all, &search{from: from, letter: x, kept: kept, base: base, gpus: []string{u.gpu(q)}, prices: q.prices(setups)})
-			} else if !slices.Contains(all[i].gpus, u.gpu(q)) {
-				all[i].gpus = append(all[i].gpus, u.gpu(q))
+				all = append(all, &search{from: from, letter: x, kept: kept, base: base, gpus: []string{gpu}, prices: q.prices(setups)})
+			} else if !slices.Contains(all[i].gpus, gpu) {
+				all[i].gpus = append(all[i].gpus, gpu)
 			}
 		}
 		if q.get(cacheSizeField.of(x)) == "" || len(u.deployments) == 0 {
-			add(keptFields)
-			continue
+			add(from, u.gpu(q), keptFields)
+		} else {
+			tp := strconv.Itoa(u.deployments[0].TensorParallel)
+			from.set(tpField.of(x), tp)
+			add(from, u.gpu(q), slices.Concat(keptFields, measuredFields))
+			others := lists.Where([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
+			add(from, u.gpu(q), keptFields, "--vary=tp="+strings.Join(others, ","))
 		}
-		tp := strconv.Itoa(u.deployments[0].TensorParallel)
-		from.set(tpField.of(x), tp)
-		add(slices.Concat(keptFields, measuredFields))
-		others := lists.Where([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
-		add(keptFields, "--vary=tp="+strings.Join(others, ","))
+		for _, other := range q.others() {
+			add(q.onGPU(x, q.get(other.gpu)), q.get(other.gpu), keptFields)
+		}
 	}
 	return all
 }

@@ -31,7 +31,7 @@ func (q *question) unit() string {
 	if slices.ContainsFunc(q.files[logFile], func(u upload) bool { return u.calls > u.tasks }) {
 		things = "tasks"
 	}
-	ofAxis := map[string]string{byRate: things + "/s", byConcurrency: things + " at once", byUsers: "users", byBatch: things}
+	ofAxis := map[string]string{byRate: things + "/s", byConcurrency: "concurrent " + things, byUsers: "users", byBatch: things}
 	return cmp.Or(q.loadField().unit, ofAxis[q.axis()])
 }
 

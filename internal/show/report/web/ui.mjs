@@ -126,8 +126,8 @@ async function cardMatchesCommand() {
   const card = (await page.innerText('#result-a') + await page.textContent('#result-a details')).replace(/\s+/g, ' ').replaceAll(',', '')
   for (const figure of [
     given.meets ? 'Meets the SLO' : 'Misses the SLO', `TPOT ${given.tpot_ms.toPrecision(3)} ms`, `Capacity ${knee.meets} `, `The capacity is ${knee.slower.meets ?? 0} `,
-    `$${given.usd_per_hour.toFixed(2)} an hour`, `$${given.usd_per_million_output_tokens.toPrecision(3)}/M`, `weights ${(pool.memory.weights / 1e9).toFixed(1)}`,
-    `$${knee.at.usd_per_million_output_tokens.toPrecision(3)}/M`, `${given.output_throughput_tok_s.toFixed(0)} output tokens/s`,
+    `$${given.usd_per_hour.toFixed(2)} an hour`, `$${given.usd_per_million_output_tokens.toPrecision(3)} per million`, `weights ${(pool.memory.weights / 1e9).toFixed(1)}`,
+    `$${knee.at.usd_per_million_output_tokens.toPrecision(3)} per million`, `${given.output_throughput_tok_s.toFixed(0)} output tokens/s`,
   ]) assert(card.includes(figure), `${figure} is not in: ${card}`)
 }
 
@@ -136,7 +136,8 @@ await step('the first answer', async () => {
   await idle()
   await says('h1', /^Setup A \(4 × H100-SXM\) can serve 4\srequests\/s for \$10\.00 an hour/)
   assert(!page.url().includes(token))
-  assert.equal(await page.locator('#charts polygon').count(), 2)
+  assert.deepEqual(await page.locator('#charts figure:has(.letter)').evaluateAll(all => all.map(one => one.id)), ['plot-attainment', 'plot-cost', 'plot-ttft', 'plot-tpot'])
+  assert.equal(await page.locator('#charts [stroke-dasharray] polyline').count(), 3)
   await namesNoFlag()
 })
 
@@ -195,6 +196,49 @@ await step('the example’s tensor parallelism ends with its model or GPU, and t
     await field(name).fill(value)
     assert.equal(await field('a.tp').inputValue(), want)
   }
+})
+
+await step('a new setup gets the smallest layout that holds the requests', async () => {
+  await visit('')
+  await field('a.tp').selectOption('8')
+  await drop({ 'gateway.csv': example('gateway.csv') })
+  await button('Compare another setup').click()
+  assert.equal(await field('b.tp').inputValue(), '8')
+  await change(() => field('b.gpu').fill('h200'))
+  await idle()
+  await says('#result-b', /TP2 is the smallest layout/)
+  for (const card of ['#result-a', '#result-b']) await says(card, /requests of 8,919 tokens/)
+  await change(() => field('b.tp').selectOption('1'))
+  await says('#result-b', /Would not start.*Use 2 GPUs/s)
+  assert.doesNotMatch(await page.innerText('#result-b'), /Limit the context|rejected/)
+})
+
+await step('a named workload fills the fields, and names its source', async () => {
+  await visit(SMALL + '&prefix=100')
+  await change(() => page.selectOption('#workload', { label: 'Coding agent' }))
+  await says('#commands', /--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7 .*users=4,max/s)
+  await page.reload()
+  await verdict()
+  await says('#source', /Weka/)
+  await change(() => page.selectOption('#workload', { label: 'Short chat' }))
+  await says('#commands', /--input 1155 --output 211 --set trace.spread=1 --set trace.pause_s=30 /)
+  await says('#source', /Azure/)
+  await change(() => field('output').fill('50'))
+  assert.equal(await page.inputValue('#workload'), '')
+})
+
+await step('the cheapest fleet may have a GPU type of no setup', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&axis=batch&count=20&deadline=1')
+  await search()
+  assert(await field('other2').isHidden())
+  await button('Add other GPU types').click()
+  assert.equal(await page.evaluate(() => document.activeElement.name), 'other1')
+  await change(() => field('other1').selectOption('l40s'))
+  assert(await field('other2').isVisible())
+  await change(() => field('other1-price').fill('0.10'))
+  await search()
+  await change(() => button('Use this fleet').click())
+  assert.deepEqual([await field('b.gpu').inputValue(), await field('b.price').inputValue()], ['l40s', '0.10'])
 })
 
 await step('the cheapest fleet, its report, and its card', async () => {
@@ -303,7 +347,7 @@ await step('an address that lacks an input asks for it', async () => {
 await step('a batch has a duration and a cost', async () => {
   await visit(SMALL + '&b.gpu=4090&b.tp=1&b.price=0.4&b.context=8K')
   await field('axis').selectOption('batch')
-  assert(await field('spread').locator('option').first().textContent() === 'all equal')
+  assert(await field('spread').locator('option').first().textContent() === 'not at all')
   await change(() => field('count').fill('1,500'))
   const { points: [{ job }] } = await runCopied('#commands')
   await says('#result-a', new RegExp(`Duration.*\\$${job.usd.toPrecision(3)} in all`, 's'))
@@ -441,7 +485,7 @@ await step('a note that reverses the verdict is in the card', async () => {
   await page.click('#result-a summary')
   await namesNoFlag()
   await picture('a reversal')
-  await change(() => button('Set “Length spread” to “all equal”').click())
+  await change(() => button('Set “Lengths vary” to “not at all”').click())
   await says('h1', /GB10\) can serve/)
   assert(await page.isVisible('#result-a details[open]'))
 })
@@ -454,14 +498,14 @@ await step('names, versions and the budget of SGLang', async () => {
   await says('#result-a', /(Meets|Misses) the SLO/)
 })
 
-await step('a curve ends at the first load that fails', async () => {
-  await visit(SMALL + '&a.seqs=4&load=0.5&ttft=60s&spread=0')
+await step('a curve goes on to a load that misses the SLO', async () => {
+  await visit(SMALL + '&a.seqs=4&axis=concurrency&load=8&spread=0')
   await idle()
-  const { knees: [knee], points } = await runCopied('#commands')
-  const loads = [...new Set(points.filter(point => !point.slower).map(point => point.load))]
-  assert(loads.some(load => load > knee.fails))
-  const line = await page.locator('#charts polyline').last().getAttribute('points')
-  assert.equal(line.trim().split(' ').length, loads.filter(load => load <= knee.fails).length)
+  await says('#result-a', /Misses the SLO/)
+  const { points } = await runCopied('#commands')
+  const loads = new Set(points.filter(point => !point.slower).map(point => point.load))
+  const line = await page.locator('#plot-attainment polyline').last().getAttribute('points')
+  assert.equal(line.trim().split(' ').length, loads.size)
 })
 
 // A search for a small batch takes a tenth of the time of one for a rate.

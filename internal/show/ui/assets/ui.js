@@ -18,6 +18,9 @@ const running = new Map()
 const lines = new Map()
 /** The names of the fields that the user has filled. @type {Set<string>} */
 const typed = new Set()
+/** The names of the fields of a layout that a new card has copied, and which suit only the copied GPU. @type {Set<string>} */
+const copied = new Set()
+const workloads = /** @type {HTMLSelectElement} */ (byId('workload'))
 let timer = 0
 let editing = '' // the field whose keystrokes make one step of the history
 
@@ -100,6 +103,22 @@ function isDescribed(card) {
   return Boolean(field(card.name + '.lineid').value || field(card.name + '.files').value)
 }
 
+/** Chooses the named workload whose requests the fields describe, if any, and shows its source. */
+function showWorkload() {
+  const isSet = (/** @type {[string, string]} */ [name, value]) => name === 'axis' || name === 'pause' || field(name).value === value
+  workloads.selectedIndex = [...workloads.options].findLastIndex(option => [...new URLSearchParams(option.value)].every(isSet))
+  byId('source').textContent = workloads.selectedOptions[0].dataset.source ?? ''
+}
+
+/** Fills the fields from the chosen workload. One without a think time leaves that of the user. */
+function takeWorkload() {
+  const values = new URLSearchParams(workloads.value)
+  if (!workloads.value) return field('input').select()
+  if (typed.has('pause') && !values.has('axis')) values.delete('pause')
+  setFields(values)
+  changed()
+}
+
 /** Hides the fields of other kinds of load, and disables those that other inputs stand in for. */
 function showFields() {
   const kind = (field('log').value ? 'log-' : '') + field('axis').value
@@ -107,7 +126,8 @@ function showFields() {
     part.hidden = !part.dataset.when?.split(' ').includes(kind)
     for (const one of fieldsOf(part)) one.disabled = part.hidden
   }
-  all('option', field('spread'))[0].textContent = kind === 'batch' ? 'all equal' : 'wide (1)' // the default
+  all('option', field('spread'))[0].textContent = kind === 'batch' ? 'not at all' : 'by 100 %' // the default
+  showWorkload()
   for (const unit of all('.unit i')) unit.hidden = /[^\d\s.,kKM]/.test(/** @type {Field} */ (unit.previousSibling).value) // it has its own
   const takesModel = cards.some(card => !card.disabled && (!isDescribed(card) || field(card.name + '.rename').checked))
   field('model').disabled = !takesModel || field('config').value !== ''
@@ -148,6 +168,7 @@ function setField(name, value) {
   if (one instanceof HTMLSelectElement && ![...one.options].some(option => option.value === value)) one.add(new Option(value, value))
   if (one.type === 'checkbox') field(name).checked = value !== ''
   else one.value = value
+  copied.delete(name)
   if (value) one.closest('details')?.toggleAttribute('open', true)
   if (name.endsWith('.lineid')) setField(name[0] + '.line', lines.get(value) ?? '')
 }
@@ -207,8 +228,10 @@ function clearOutdated(name) {
   if (outdated && !keepsEngine) field(`${name[0]}.${outdated}`).value = ''
 }
 
-/** The example's tensor parallelism suits only its own model and GPU. @param {string} name the field that has changed */
-function clearExampleLayout(name) {
+/** The layout of the example or of a copy suits only its own model and GPU. @param {string} name the field that has changed */
+function clearForeignLayout(name) {
+  copied.delete(name)
+  for (const one of copied) if (name === one[0] + '.gpu') setField(one, '')
   const before = new URLSearchParams(location.search)
   const wasExample = (/** @type {string} */ one) => before.get(one) === field(one).dataset.example
   for (const card of cards.filter(one => name === 'model' || name === one.name + '.gpu')) {
@@ -269,11 +292,12 @@ form.addEventListener('input', event => {
   const target = /** @type {HTMLInputElement} */ (event.target)
   if (target.id === 'pick') return upload([...target.files ?? []], {})
   if (target.id === 'paste') return takePasted()
+  if (target.id === 'workload') return takeWorkload()
   const name = target.dataset.fills ?? target.name
   if (target.dataset.fills) field(name).value = target.value
   const card = cards.find(one => one.contains(target))
   if (card) clearOutdated(name)
-  clearExampleLayout(name)
+  clearForeignLayout(name)
   if (card && name.endsWith('.line')) takeLine(card)
   typed.add(name)
   const isChosen = target.matches('select, [type=checkbox]')
@@ -294,7 +318,7 @@ form.addEventListener('click', async event => {
   } else if (target.id === 'add' && free) {
     const last = cards.findLast(card => !card.disabled) ?? cards[0]
     setFields(new URLSearchParams(fieldsOf(last).map(one => [free.name + one.name.slice(1), textOf(one)])))
-    if (typed.has(last.name + '.tp')) typed.add(free.name + '.tp')
+    for (const size of ['tp', 'dp', 'ep', 'pp']) copied.add(`${free.name}.${size}`)
     field(free.name + '.gpu').focus()
     changed()
   } else if (target.matches('.remove')) {

@@ -1,0 +1,63 @@
+package ui
+
+import (
+	"encoding/json"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// noisy has a capacity of 3 at a load of 8. Its trial at 5 passes by chance, and that at 3 was repeated.
+const noisy = `{"deployments":[{}],"knees":[{"meets":3,"fails":4,"slower":{"meets":1,"fails":2}}],"points":[
+	{"load":1,"meets":true,"attainment":1,"ttft_ms":300,"tokens_per_s_per_user":60,"usd_per_million_output_tokens":9},
+	{"load":2,"meets":true,"attainment":0.99,"ttft_ms":100,"tokens_per_s_per_user":50,"usd_per_million_output_tokens":5},
+	{"load":3,"meets":true,"attainment":0.98,"ttft_ms":111},
+	{"load":3,"meets":true,"attainment":0.96,"ttft_ms":400,"tokens_per_s_per_user":40,"usd_per_million_output_tokens":3},
+	{"load":4,"meets":false,"attainment":0.94,"ttft_ms":500,"tokens_per_s_per_user":35,"usd_per_million_output_tokens":2},
+	{"load":5,"meets":true,"attainment":0.97,"ttft_ms":600,"tokens_per_s_per_user":30,"usd_per_million_output_tokens":1.5},
+	{"load":8,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.7,"ttft_ms":900,"tokens_per_s_per_user":9,"usd_per_million_output_tokens":1},
+	{"load":1,"slower":true,"meets":true,"attainment":0.97},{"load":2,"slower":true,"meets":false,"attainment":0.9}]}`
+
+func noisySetup(t *testing.T) *setup {
+	var s study.Sweep
+	check(t, json.Unmarshal([]byte(noisy), &s))
+	return &setup{letter: "a", points: s.Points, knee: &s.Knees[0]}
+}
+
+func rounded(line [][2]float64) [][2]float64 {
+	for i := range line {
+		line[i][1] = math.Round(1e4*line[i][1]) / 1e4
+	}
+	return line
+}
+
+func TestACurveGoesOnToTheUsersLoadWithoutAZigzag(t *testing.T) {
+	u := noisySetup(t)
+	expect.Equal(t, "TTFT", rounded(u.curve(ttft, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
+	s := u.curve(attainment, false, 8)
+	expect.Equal(t, "attainment", rounded(s.Line), [][2]float64{{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7}})
+	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{3, 0.96}, Name: "capacity", Letter: "A"}, {Run: 1, At: [2]float64{8, 0.7}}})
+}
+
+func TestSlowerServersAreDashedAndHaveTheirOwnCapacity(t *testing.T) {
+	s := noisySetup(t).curve(attainment, true, 2)
+	expect.Same(t, "dashed", s.Uncertain, true)
+	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{1, 0.97}, Hollow: true}})
+}
+
+func TestOnlyLoadsWithinTheCapacityHaveACost(t *testing.T) {
+	expect.Equal(t, "line", noisySetup(t).tradeOff(8).Line, [][2]float64{{40, 3}, {50, 5}, {60, 9}})
+}
+
+func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
+	for failure, isOverloaded := range map[string]bool{`"attainment":0.94`: false, `"attainment":1,"overloaded":true`: true} {
+		got := open(t, replying(strings.Replace(noisy, `"attainment":0.94`, failure, 1))).post("/answer", "load", "8")["charts"]
+		first := strings.Split(got, "<figure")[1]
+		wantIn(t, visible(first), "Requests within the SLO", "SLO 95 %", "capacity: ", "0.7")
+		expect.Same(t, failure, strings.Contains(first, "is overloaded"), isOverloaded)
+	}
+}

@@ -1,0 +1,45 @@
+package ui
+
+import (
+	"fmt"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+)
+
+// otherGPU holds the fields of a GPU type that the search for a fleet tries besides those of the setups.
+type otherGPU struct{ gpu, price field }
+
+var otherGPUs = []otherGPU{otherGPUAt(1), otherGPUAt(2), otherGPUAt(3), otherGPUAt(4)}
+
+func otherGPUAt(row int) otherGPU {
+	name := fmt.Sprint("other", row)
+	return otherGPU{
+		gpu:   field{name: name, label: "Also try", key: gpuField.key, options: []option{{text: "choose…"}}},
+		price: field{name: name + "-price", label: priceField.label, key: priceField.key},
+	}
+}
+
+// others returns the rows that the user has begun to fill.
+func (v values) others() []otherGPU {
+	return lists.Where(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
+}
+
+// onGPU returns the question with a setup moved to another GPU type, to which a correction in doubt is not carried.
+func (q *question) onGPU(x, gpu string) *question {
+	moved := q.unsearched(x)
+	moved.set(gpuField.of(x), gpu)
+	if q.usesFit(x) {
+		moved.set(unfittedField.of(x), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.of(x)))
+	}
+	return moved
+}
+
+// otherGPUs draws those fields. The style sheet shows the filled rows, and the one that follows.
+func (f form) otherGPUs() g.Node {
+	return section("Search for the cheapest fleet",
+		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
+		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.grid([]field{other.gpu, other.price}, "") })))
+}

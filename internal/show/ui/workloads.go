@@ -1,0 +1,52 @@
+package ui
+
+import (
+	"cmp"
+	"net/url"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+)
+
+// namedWorkload holds what "reprise trace info" says of a public trace, in the units of the fields: the mean lengths,
+// the prompts' coefficient of variation, the hit rate of an unlimited prefix cache, and the mean think time.
+type namedWorkload struct {
+	name, source                         string
+	input, output, spread, cached, pause string
+}
+
+// namedWorkloads are from github.com/Azure/AzurePublicDataset (AzureLLMInferenceTrace_conv.csv and _code.csv),
+// github.com/kvcache-ai/Mooncake (conversation_trace.jsonl) and github.com/callanjfox/kv-cache-tester (13 of its traces).
+var namedWorkloads = []namedWorkload{
+	{name: "Short chat", input: "1155", output: "211", spread: "1",
+		source: "From 19,366 chat requests in Azure’s trace of 2023, which does not record shared prefixes."},
+	{name: "Code completion", input: "2048", output: "28", spread: "1",
+		source: "From 8,819 code requests in Azure’s trace of 2023, which does not record shared prefixes."},
+	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cached: "37",
+		source: "From 12,031 requests in Mooncake’s conversation trace."},
+	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cached: "90", pause: "7",
+		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
+}
+
+// fields returns the values that give the form this workload. Only users have a think time.
+func (w namedWorkload) fields() url.Values {
+	v := url.Values{
+		inputField.name: {w.input}, outputField.name: {w.output}, spreadField.name: {w.spread},
+		prefixField.name: {""}, cachedField.name: {w.cached}, pauseField.name: {cmp.Or(w.pause, pauseField.example)},
+	}
+	if w.pause != "" {
+		v.Set(axisField.name, byUsers)
+	}
+	return v
+}
+
+// workloads draws their menu. It is no field: the script chooses the entry that the fields match, and shows its source.
+func (f form) workloads() g.Node {
+	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
+		return h.Option(h.Value(w.fields().Encode()), h.Data("source", w.source), g.Text(w.name))
+	})
+	own := h.Option(h.Value(""), h.Data("source", "Choose a workload like yours, or enter your own lengths."), g.Text("Custom lengths"))
+	return h.Div(f.when(inputField),
+		h.Label(h.Span(g.Text("Workload")), h.Select(h.ID("workload"), h.Aria("describedby", "source"), own, options)),
+		h.P(h.ID("source"), h.Class("hint")))
+}

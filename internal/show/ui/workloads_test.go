@@ -1,0 +1,48 @@
+package ui
+
+import (
+	"math"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/trace/stats"
+)
+
+func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
+	slow.Skip(t)
+	dir := outside.Folder(outside.TracesVariable)
+	if dir == "" {
+		t.Skipf("needs the traces of Azure, Mooncake and Weka: set %s to their folder", outside.TracesVariable)
+	}
+	patterns := []string{"azure-llm-2023/*_conv.csv", "azure-llm-2023/*_code.csv", "mooncake/conversation_trace.jsonl.gz", "weka-agentic/*.json"}
+	for i, w := range namedWorkloads {
+		paths, err := filepath.Glob(filepath.Join(dir, patterns[i]))
+		check(t, err)
+		tr, err := formats.Open(paths, formats.Options{})
+		check(t, err)
+		s, err := stats.Of(tr, stats.Options{})
+		check(t, err)
+		whole := func(v float64) string { return decimal(math.Round(v)) }
+		want := namedWorkload{name: w.name, source: w.source, input: whole(s.Input.Mean), output: whole(s.Output.Mean),
+			spread: decimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10)}
+		if s.Sharing != nil {
+			want.cached = whole(100 * s.Sharing.HitRate)
+		}
+		if s.Pauses != nil {
+			want.pause = whole(s.Pauses.Mean / 1000)
+		}
+		expect.Same(t, w.name, w, want)
+		wantIn(t, w.source, "From "+human.Count(float64(s.Tasks))+" ")
+	}
+}
+
+func TestANamedWorkloadReachesTheCommand(t *testing.T) {
+	agent := pairsOf(namedWorkloads[3].fields())
+	wantIn(t, visible(open(t, replying("{}")).post("/answer", agent...)["commands"]),
+		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "users=4,max")
+}
