@@ -109,7 +109,8 @@ func addRemedies(s *study.Sweep, lab *sweep.Lab, base *config.Base, grid sweep.G
 		return
 	}
 	d := s.Deployments[0]
-	if l := smallest.Layout(base, s.LongestRequest); l != nil && l.GPUs > d.TensorParallel*d.DataParallel*max(1, d.PipelineParallel) {
+	gpus := d.TensorParallel * d.DataParallel * max(1, d.PipelineParallel)
+	if l := smallest.Layout(base, s.LongestRequest); l != nil && l.Layout != d.Layout && l.GPUs >= gpus {
 		s.Layout = l
 	}
 }

@@ -121,12 +121,12 @@ func TestTheOfferedLayoutHoldsTheStatedContext(t *testing.T) {
 }
 
 // A token of Llama 3.1 70B takes 0.33 MB of KV cache, and the model's context is 131,072 tokens. Beside 141 GB of weights,
-// one H200 has 3 GB left, two H100s have 15 GB, and four hold the whole context.
+// one H200 has 3 GB left, two H100s have less than 29 GB, and four hold the whole context.
 func TestTheOfferedLayoutHoldsTheLongestRequest(t *testing.T) {
 	for _, c := range []struct {
 		gpu         string
 		request, tp int
-	}{{"h200", 5000, 1}, {"h200", 20000, 2}, {"h100", 20000, 2}, {"h100", 60000, 4}, {"h100", 5e6, 4}} {
+	}{{"h200", 5000, 1}, {"h200", 20000, 2}, {"h100", 20000, 2}, {"h100", 100000, 4}, {"h100", 5e6, 4}} {
 		b, err := config.LoadBase(config.Sources{Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=llama-3.1-70b"}})
 		expect.NoError(t, err)
 		expect.Equal(t, c, Layout(b, c.request).Settings, map[string]int{tunable.TensorParallel: c.tp})

@@ -37,7 +37,7 @@ type Sweep struct {
 	// Repairs are the lower defaults with which the servers would start, if they do not and only their load varies.
 	Repairs []Repair `json:"repairs,omitempty"`
 	// LongestRequest bounds the tokens of a prompt and its output. It is set if only the load varies, and the servers would
-	// not start or reject requests. Layout is then the smallest that holds such a request, if that takes more GPUs.
+	// not start or reject requests. Layout is then the smallest that holds such a request, if theirs does not.
 	LongestRequest int       `json:"longest_request,omitempty"`
 	Layout         *Instance `json:"layout,omitempty"`
 	// Job says that each trial had a fixed amount of work, so that the time of its end is a result.

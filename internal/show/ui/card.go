@@ -267,7 +267,7 @@ func (u *setup) offerLayout(in *study.Instance) g.Node {
 			set.Set(f.of(u.letter).name, strconv.Itoa(n))
 		}
 	}
-	return setter("Use "+human.Plural(in.GPUs, "GPU"), set)
+	return setter(human.Join(" as ", "Use "+human.Plural(in.GPUs, "GPU"), in.Layout), set)
 }
 
 // shortage says by how much the model is too large, and offers each change that makes it fit.

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -122,7 +123,14 @@ func scopeOfSweep(lab *sweep.Lab, base *config.Base, g sweep.Grid) *Scope {
 	if err != nil || !isOneFleet || lab.Trace(b) == nil {
 		return nil
 	}
-	traffic, err := readCalls(lab.Trace(b), b.Written())
+	t := lab.Trace(b)
+	if t.Header().Format == assumed.Format { // the lab has drawn it without the load, on which the spread of its lengths depends
+		t, err = b.OpenTrace()
+	}
+	if err != nil {
+		return nil
+	}
+	traffic, err := readCalls(t, b.Written())
 	if err != nil {
 		return nil
 	}
