@@ -16,7 +16,7 @@ import (
 
 // The axes end at multiples: those of latency of the SLO, that of attainment of the misses which the SLO allows, and that
 // of the load of the highest capacity. They go on to take in the user's load only up to a larger multiple, because the
-// curves would otherwise shrink to a line.
+// curves would otherwise shrink to a line. If even the best run misses the SLO, that multiple is of its value.
 const (
 	beyondSLO, farthestLatency   = 1.5, 3
 	beyondMisses, mostMisses     = 4, 10
@@ -62,12 +62,16 @@ func charts(q *question, setups []*setup) g.Node {
 	if q.load() > c.x.Max {
 		c.x.Label += "; your load of " + figure(q.load()) + " lies far to the right"
 	}
+	note := "The curves even out the noise between runs."
+	if q.get(ttftField) != "" && q.get(tpotField) != "" {
+		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
+	}
 	key := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
 	return h.Section(h.Class("panel"),
 		page.Toolbar(key(chip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), key(h.I(h.Class("dot")), "at your load"),
 			key(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
 		h.Div(h.Class("plots"), c.attainment(), c.cost(), c.latency("Time to first token", ttft, ttftField), c.latency("Time per output token", tpot, tpotField)),
-		hint("A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. The curves even out the noise between runs."))
+		hint(note))
 }
 
 // chart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
@@ -111,7 +115,8 @@ func (c loadCharts) attainment() g.Node {
 	}
 	allowed := max(1-target, 0.001)
 	misses := 1 - slices.Min(append(atLoad, 1))
-	span := min(max(beyondMisses*allowed, 1.15*misses), mostMisses*allowed, 1)
+	_, best := p.Extent(1)
+	span := min(max(beyondMisses*allowed, 1.15*misses), mostMisses*max(allowed, 1-best), 1)
 	p.Y = page.Axis{Unit: "share", From: 1 - span, Max: 1 + float64(margin*span)}
 	p.Floor = &page.Rule{At: target}
 	return chart(p, "SLO "+human.Percent(target), notes)
@@ -129,7 +134,8 @@ func (c loadCharts) latency(title string, m measure, bound field) g.Node {
 		}
 		return chart(p, "")
 	}
-	p.Y.Max = min(max(beyondSLO*ms, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*ms)
+	best, _ := p.Extent(1)
+	p.Y.Max = min(max(beyondSLO*ms, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*max(ms, best))
 	p.Limit = &page.Rule{At: ms}
 	return chart(p, "SLO "+human.Bound(ms))
 }
@@ -147,7 +153,7 @@ func (c loadCharts) cost() g.Node {
 		} else if optional.Or(u.given().USDPerHour, 0) == 0 {
 			missing = append(missing, name+" has no price: enter its “"+priceField.label+"”.")
 		} else if u.ended() {
-			missing = append(missing, name+" has no curve: that takes a load which meets the SLO.")
+			missing = append(missing, name+" has no curve, because this chart shows only loads that meet the SLO.")
 		}
 	}
 	p.Empty = strings.Join(missing, " ")

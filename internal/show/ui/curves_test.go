@@ -61,3 +61,18 @@ func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 		expect.Same(t, failure, strings.Contains(first, "is overloaded"), isOverloaded)
 	}
 }
+
+func TestChartsShowTheRunsOfASetupThatMissesByFar(t *testing.T) {
+	const hopeless = `{"deployments":[{}],"knees":[{"fails":1}],"points":[{"load":1,"meets":false,"attainment":0.2,"tpot_ms":25},
+		{"load":4,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.1,"tpot_ms":50}]}`
+	figures := strings.Split(open(t, replying(hopeless)).post("/answer", "tpot", "5")["charts"], "<figure")
+	wantIn(t, visible(figures[1]), " 0 % ")
+	wantIn(t, visible(figures[4]), " 40 ms ")
+}
+
+func TestChartsSpeakOfBothTimesOnlyIfBothAreBound(t *testing.T) {
+	for bound, want := range map[string]bool{"2000": true, "": false} {
+		got := open(t, replying(noisy)).post("/answer", "load", "8", "ttft", bound)["charts"]
+		expect.Same(t, "TTFT "+bound, strings.Contains(got, "both times"), want)
+	}
+}

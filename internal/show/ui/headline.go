@@ -93,7 +93,7 @@ func headline(q *question, setups []*setup) g.Node {
 	case u.knee != nil && u.knee.Meets != nil:
 		return statement(fleet+" misses the SLO at "+load, "It can take "+q.loadText(*u.knee.Meets)+". Add replicas, or let Reprise find the cheapest fleet. "+basis)
 	case u.knee != nil && u.knee.Fails != nil:
-		return statement(fleet+" misses the SLO at "+load, "So does every load that was tried. Allow more time, or give a replica more or faster GPUs. "+basis)
+		return statement(fleet+" misses the SLO at "+load, "It does so at every load that was tried. Allow more time, or give a replica more or faster GPUs. "+basis)
 	default:
 		return statement(fleet+" misses the SLO at "+load, basis)
 	}
