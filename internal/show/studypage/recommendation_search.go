@@ -83,7 +83,7 @@ func skipped(names []string) string {
 func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page.Table {
 	t := page.Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
 	if confirmed {
-		t.Title = "Interrupted: this fleet is the answer, but its headroom and its warnings are missing."
+		t.Title = "Interrupted: this fleet is confirmed, but its comparisons, its headroom and its warnings are missing."
 	}
 	t.AddText("best so far", Brief(f))
 	t.AddText("settings", plainSettings(f))

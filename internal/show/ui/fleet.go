@@ -56,12 +56,8 @@ func (s *Server) fleet(ctx context.Context, q *question, send func(parts)) {
 			continue
 		}
 		o.searches = append(o.searches, one)
-		s.search(ctx, one, func(e study.Event) {
-			if f := e.Fleet; f != nil && cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) < least {
-				best = size(f)
-			}
-			send(parts{"trials": g.Text(human.Join("; the cheapest so far has ", human.Counted(e.Trials, "simulation")+" for setup "+strings.ToUpper(one.letter), best))})
-		})
+		so := soFar{letter: one.letter, known: best, least: least}
+		s.search(ctx, one, func(e study.Event) { send(parts{"trials": so.after(e)}) })
 		if one.hasWinner() {
 			o.winners = append(o.winners, s.confirm(ctx, one))
 		}
