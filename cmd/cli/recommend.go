@@ -200,6 +200,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return errors.New("--deployment-out: a script or a log cannot be edited: want a manifest or a compose file as --deployment, or --out for a new launch.sh")
 	}
 	f.question.NamesShare = f.namesShare
+	f.question.OnlyScreen = !f.json && f.out == ""
 	if err := f.checkFrontier(cmd); err != nil {
 		return err
 	}
@@ -252,8 +253,14 @@ func (f *recommendFlags) follow(stderr io.Writer, lab *sweep.Lab, bar *progress)
 	if bar.container == nil {
 		lab.Runner.Progress = trialLines(stderr, f.silence())
 	}
-	q.Better = func(best *study.Fleet) { remark(bar.beside(stderr), "best so far: "+studypage.Brief(best)) }
-	q.Answered = func(best *study.Fleet) { remark(bar.beside(stderr), "answer: "+studypage.Brief(best)) }
+	q.Better = func(best *study.Fleet) {
+		remark(bar.beside(stderr), "best so far: "+studypage.Brief(best)+" (not yet confirmed)")
+	}
+	var before *study.Fleet
+	q.Answered = func(best *study.Fleet) {
+		remark(bar.beside(stderr), answered(best, before))
+		before = best
+	}
 	q.Attempted = func(load float64, holds *study.Fleet) { remark(bar.beside(stderr), attempted(q.Maximize, load, holds)) }
 }
 
@@ -369,6 +376,21 @@ func (f *recommendFlags) withheld(a *recommend.Answer, verdict error) (names []s
 		names = append(names, study.ConfigFile, study.LaunchFile)
 	}
 	return names
+}
+
+// answered names a confirmed fleet. before is the one that was named last, or nil.
+func answered(best, before *study.Fleet) string {
+	line := "answer: " + studypage.Brief(best)
+	cost := func(f *study.Fleet) float64 { return *cmp.Or(f.USDPerHour, &f.GPUs) }
+	switch {
+	case before == nil:
+		return line
+	case cost(best) < cost(before):
+		return line + " (cheaper than the answer above)"
+	case cost(best) == cost(before):
+		return line + " (preferred to the answer above, at the same cost)"
+	}
+	return line + " (replaces the answer above)"
 }
 
 // attempted says whether a value of the key that is maximized fits. holds is a fleet for it, or nil.

@@ -62,7 +62,8 @@ func (s *Simulation) endedByLimit() bool {
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
-func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary) error {
+func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
+	summary := r.Summary
 	load := s.observer.pressure
 	needsNoCrowd := s.options.CapacityCheck == IfBusy && !load.hasSlack()
 	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
@@ -70,17 +71,19 @@ func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary
 	if !mayBeFull || summary.Overloaded() {
 		return nil
 	}
-	capacity, err := s.capacity(ctx, summary)
+	capacity, calls, err := s.capacity(ctx, summary)
 	if err != nil || mostUtilization*capacity >= 1 {
 		return err
 	}
 	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*mostUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
+	r.FullPool = fullPool(calls)
 	return nil
 }
 
-// capacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor].
-func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (float64, error) {
+// capacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor], and
+// the calls that have filled it.
+func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
 	p := *s.given.plan
 	p.Limits = workload.Limits{}
 	p.Window = metrics.Window{}
@@ -103,7 +106,7 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 		variation.Copies = max(3, int(math.Ceil(wanted*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.requestSpans(ctx, &p, variation)
 		if err != nil {
-			return 0, err
+			return 0, nil, err
 		}
 		// Whole copies are measured, so that both ends have the same place in the log's peaks.
 		early := len(calls) * (variation.Copies / 3) / variation.Copies
@@ -111,9 +114,9 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 		toMs := calls[len(calls)-1].arrivalMs
 		share, arrived := servedShare(calls, len(p.Buckets), fromMs, toMs)
 		if p.Arrival.Capped() { // calls that wait for a slot arrive late
-			return share * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), nil
+			return share * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), calls, nil
 		}
-		return fillFactor * share, nil
+		return fillFactor * share, calls, nil
 	}
 	rate := *summary.Load.Rate
 	totalS := max(wanted, leastAssumedFull) / (fillFactor * rate)
@@ -122,7 +125,7 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
 	calls, err := s.requestSpans(ctx, &p, variation)
 	share, arrived := servedShare(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
-	return share * float64(arrived) / (rate * windowS), err // conversations that wait send fewer calls
+	return share * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
 }
 
 // requestSpan is the stay of a call in a bucket.
@@ -130,12 +133,15 @@ type requestSpan struct {
 	arrivalMs, endMs float64
 	bucket           int32
 	input, output    int32
+	// These are its waits for the pools of a split. Both are NaN unless it has passed through those.
+	prefillWaitMs, decodeWaitMs float32
 }
 
 // requestSpans runs a plan, and returns its calls in the order of their arrival.
 func (s *Simulation) requestSpans(ctx context.Context, p *Plan, v Variation) (calls []requestSpan, err error) {
-	_, err = Rows(ctx, p, s.given.trace, Options{Workers: s.options.Workers, Variation: v, Row: func(r *metrics.Row) {
-		calls = append(calls, requestSpan{r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens})
+	_, err = Rows(ctx, p, s.given.trace, Options{Workers: s.options.Workers, Variation: v, Draws: s.options.Draws, Row: func(r *metrics.Row) {
+		prefillMs, decodeMs := poolWaitsMs(r)
+		calls = append(calls, requestSpan{r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens, float32(prefillMs), float32(decodeMs)})
 	}})
 	return calls, cmp.Or(ctx.Err(), err)
 }

@@ -46,7 +46,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 		return 0, 0
 	}
 	var arrivalsMs []float64
-	options := Options{Workers: s.options.Workers, Memory: s.options.Memory, Variation: s.options.Variation}
+	options := Options{Workers: s.options.Workers, Memory: s.options.Memory, Variation: s.options.Variation, Draws: s.options.Draws}
 	options.Row = func(r *metrics.Row) {
 		arrivalsMs = append(arrivalsMs, r.ArrivalMs)
 		if r.Status == metrics.Rejected {

@@ -19,6 +19,8 @@ type Result struct {
 	Summary *metrics.Summary
 	Info    *rundir.Info
 	ClockMs float64 // time of the last event
+	// FullPool is the pool that limits a split which has failed the second run, at full load. Otherwise it is zero.
+	FullPool metrics.Pool
 
 	passError calibration.Range // error range of the pass times, if Info has ranges
 	ttftError calibration.Range

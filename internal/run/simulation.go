@@ -81,6 +81,8 @@ func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 	s.asked = p.Arrival
 	derivesWindow := p.Window.Seconds == nil
 	if p.Assumed != nil {
+		p.Assumed = new(*p.Assumed) // the draw may change it
+		p.Assumed.Draws = s.options.Draws
 		t, err = p.drawAssumed(s.measureTurn(ctx))
 		if err != nil {
 			return err
@@ -148,7 +150,6 @@ func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 // drawAssumed returns the calls of assumed traffic, and makes the run's own copy of a plan play them. Its arguments are
 // the results of [Simulation.measureTurn].
 func (p *Plan) drawAssumed(turnS, rejected float64) (trace.Trace, error) {
-	p.Assumed = new(*p.Assumed) // the draw may change it
 	p.Assumed.TurnS = turnS
 	// A rejected call takes no time, so a duration does not bound a loop of such calls.
 	const nearlyAll = 0.9
@@ -263,7 +264,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		}
 		hasVerdict := !r.Info.Interrupted
 		if hasVerdict && s.hasLastingRate() {
-			if failure := s.checkCapacity(ctx, r.Summary); failure != nil && ctx.Err() != nil {
+			if failure := s.checkCapacity(ctx, r); failure != nil && ctx.Err() != nil {
 				hasVerdict = false // the figures of the finished run are kept
 			} else {
 				err = cmp.Or(err, failure)

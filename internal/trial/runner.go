@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -35,7 +36,8 @@ type Runner struct {
 	ranks  *semaphore.Weighted // limits both the running trials and their memory
 	store  *Store
 	memory memory.Limit
-	ahead  *lookahead // nil outside [Runner.LookAhead]
+	draws  *assumed.Draws // the assumed traffic that the trials share
+	ahead  *lookahead     // nil outside [Runner.LookAhead]
 
 	calls atomic.Int64 // see [Runner.Calls]
 
@@ -44,11 +46,20 @@ type Runner struct {
 	known map[string]func() (*study.Trial, error) // by digest
 }
 
+// The running trials and the traffic that they share take a share of the memory, of which that traffic may take a part.
+// The traces and the collector need the rest.
+const (
+	trialsShare = 0.5
+	drawsShare  = trialsShare / 2
+)
+
 // NewRunner returns a runner of so many trials at once, or of one for each core if jobs is 0. store may be nil.
 func NewRunner(jobs int, store *Store) *Runner {
 	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
+	limit := memory.Available()
 	return &Runner{
-		jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: memory.Available(),
+		jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: limit,
+		draws: &assumed.Draws{MostBytes: drawsShare * limit.Bytes},
 		known: map[string]func() (*study.Trial, error){},
 	}
 }
@@ -76,14 +87,14 @@ func (r *Runner) admit(ctx context.Context, s *Spec) (release func(), err error)
 
 // weigh returns a trial's share of the ranks, of the jobs or of the memory, whichever is largest, in ranks.
 func (r *Runner) weigh(s *Spec) int64 {
-	const trialsShare = 0.5 // share of the memory; the traces and the collector need the rest
 	p := s.Plan
 	ranks := int64(0)
 	for i := range p.Pools {
 		ranks += int64(p.Pools[i].Instances) * int64(p.Pools[i].Engine.DPSize)
 	}
 	if r.memory.Bytes > 0 {
-		share := p.LikelyBytes(s.Trace, s.Variation) / (trialsShare * r.memory.Bytes)
+		free := max(1, float64(trialsShare*r.memory.Bytes)-r.draws.Bytes())
+		share := p.LikelyBytes(s.Trace, s.Variation) / free
 		ranks = max(ranks, int64(min(1, share)*cluster.MaxRanks))
 	}
 	return min(max(ranks, int64(cluster.MaxRanks/r.jobs)), cluster.MaxRanks)
@@ -107,7 +118,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	}
 	defer release()
 	defer r.Count()
-	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task})
+	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.draws})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
 
@@ -203,6 +214,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 		RangeCheck: s.RangeCheck, CapacityCheck: s.CapacityCheck,
 	}
 	options.Variation = s.Variation
+	options.Draws = r.draws
 	options.NoGaps = s.NoGaps
 	options.NoPartialSummary = true
 	budget := newBudget(s, abort)
@@ -250,6 +262,9 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	}
 	if err == nil {
 		t.GPUs, t.USDPerHour = cost(s.Plan, result)
+		if result.FullPool != metrics.Aggregated {
+			t.FullPool = result.FullPool.String()
+		}
 	}
 	return t, err
 }

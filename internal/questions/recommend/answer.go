@@ -70,27 +70,29 @@ func coverageOf(sp *space.Space) *study.Coverage {
 func (s *Study) answer(ctx context.Context, sel *search.Selection, gpus int, maxLoad *float64) (*Answer, error) {
 	sp := sel.Space()
 	a := newAnswer(sp, s.ModelError)
+	s.answered = nil
+	sel.OnConfirmed = func(o *search.Outcome, longer *study.Confirmation) {
+		if s.answered == nil || o.Cost() < s.answered.Cost() {
+			early := study.Recommendation{Confirmation: longer}
+			nameBest(&early, sp, o)
+			s.announce(o, early.Best)
+		}
+	}
 	best, err := sel.Run(ctx, gpus, &a.Recommendation)
 	if err != nil {
 		return nil, err
 	}
 	if best != nil {
-		a.Best = search.FleetOf(sp.Scope(), best)
-		a.Trace = best.Trace()
-		a.Findings.Join(cautions(sp, best, a.Confirmation)...)
-		a.ApplyVerdict() // a finding that voids the answer takes its best fleet away
+		nameBest(&a.Recommendation, sp, best)
+		s.announce(best, a.Best)
 	}
 	if a.Best != nil {
-		s.answered = best
 		a.trial = best.Trial
 		a.best = best.Point
 		a.MaxLoad = maxLoad
 		a.Search.NotSearched = append(a.Search.NotSearched, heldCacheSizes(sp.Scope(), best)...)
 	}
 	a.Maximized = s.Maximize
-	if a.Best != nil && sel.IsLarge() && s.Answered != nil {
-		s.Answered(a.Best)
-	}
 	fleet := cmp.Or(best, sel.Closest())
 	lackedTheLoad := best != nil && a.Best == nil && !a.Refuted()
 	isTested := fleet != nil && !lackedTheLoad
@@ -114,6 +116,25 @@ func (s *Study) answer(ctx context.Context, sel *search.Selection, gpus int, max
 	a.Results = sel.Results()
 	a.Results.Target = &a.Target
 	return a, nil
+}
+
+// nameBest makes a fleet the best one of a recommendation that has its confirmation, unless a finding voids it.
+func nameBest(r *study.Recommendation, sp *space.Space, best *search.Outcome) {
+	r.Best = search.FleetOf(sp.Scope(), best)
+	r.Trace = best.Trace()
+	r.Findings.Join(cautions(sp, best, r.Confirmation)...)
+	r.ApplyVerdict()
+}
+
+// announce tells of a confirmed fleet, unless it was the last that it has told of. described is nil if the fleet is void.
+func (s *Study) announce(o *search.Outcome, described *study.Fleet) {
+	if isKnown := s.answered != nil && s.answered.Key() == o.Key(); isKnown || described == nil {
+		return
+	}
+	s.answered = o
+	if s.Answered != nil {
+		s.Answered(described)
+	}
 }
 
 // step runs trials for one part of an answer, and returns its warnings. Steps run side by side, so no two of
@@ -153,6 +174,13 @@ func (s *Study) describe(ctx context.Context, sel *search.Selection, best *searc
 	if err != nil {
 		return err
 	}
+	if a.Best != nil && s.isLean(a) && oneFewerMayShow(best, a) { // it depends on the headroom, so it is no step
+		more, err := oneFewer(sweep.For(ctx, study.Checking), sel, best, a)
+		if err != nil {
+			return err
+		}
+		found = append(found, more)
+	}
 	if a.Best != nil {
 		a.ToBuy = purchase(scope.Base, best.Point.Plan)
 		found = append(found, editDeployment(scope, best, a), writeScript(scope, best, a), longPrompts(scope, best),
@@ -170,20 +198,26 @@ func (s *Study) checks(sel *search.Selection, best *search.Outcome, a *Answer) (
 			return headroom(sweep.For(ctx, study.OfHeadroom), sel, best, a)
 		})
 	}
-	return append(steps,
+	steps = append(steps,
 		func(ctx context.Context) (_ metrics.Findings, err error) {
 			a.holdsAtUsualShare, err = holdsAtUsualShare(ctx, sel, best)
 			return nil, err
 		},
-		func(ctx context.Context) (metrics.Findings, error) { return sizeVariants(ctx, sel, best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return s.sizeVariants(ctx, sel, best, a) },
 		func(ctx context.Context) (metrics.Findings, error) { return nil, settleRanges(ctx, s.lab, best, a) },
-		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, sel, best, a) },
 		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, sel.Uses().Checks, best) },
 		func(ctx context.Context) (metrics.Findings, error) { return laterTraffic(ctx, s.lab, best) },
 		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, sel.Uses().Hints, best) },
 		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, sel.Given(), best) },
 	)
+	if s.isLean(a) {
+		return steps
+	}
+	return append(steps, func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, sel, best, a) })
 }
+
+// isLean reports whether an answer may lack the figures that decide nothing on its first screen.
+func (s *Study) isLean(a *Answer) bool { return s.OnlyScreen && a.Search.Brief }
 
 // acrossEngines warns if the fleets that an answer compares have several engines.
 func acrossEngines(a *Answer) metrics.Findings {

@@ -63,7 +63,7 @@ const usualSequences = 256
 // sizeVariants sizes a fleet for passes that are faster and slower by the model error, for a latency
 // model without its calibration, and without the user's low limit on the sequences of a pass. This takes the place
 // of a confidence interval, since chance is the smallest of the answer's errors.
-func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
+func (s *Study) sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
 	scope := sel.Space().Scope()
 	y := &a.Sensitivity
 	p := best.Point
@@ -78,15 +78,15 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 	var uncapped *study.Fleet
 	var slower *search.Outcome
 	anySize := search.UpTo(oversize * scope.MaxGPUs)
+	ifFaster := variant{!s.isLean(a), sel.Uses().Hints, faster(y.Factor), 1 / y.Factor, anySize, &y.Faster}
 	variants := slices.DeleteFunc([]variant{
-		{true, sel.Uses().Hints, faster(y.Factor), 1 / y.Factor, anySize, &y.Faster},
+		ifFaster,
 		{true, sel.Uses().Checks, faster(1 / y.Factor), y.Factor, anySize, &y.Slower},
 		{isCalibrated, sel.Uses().Hints, inPools("latency.calibration", func(*run.Pool) any { return `"off"` }), 1, anySize, &y.Uncalibrated},
 		{isCapped, sel.Uses().Checks, inPools(tunable.Sequences, func(*run.Pool) any { return usualSequences }), 1,
 			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v variant) bool { return !v.applies })
-	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error {
-		v := variants[i]
+	size := func(ctx context.Context, v variant) error {
 		o, err := sel.SizeWith(ctx, v.on, best, v.change, v.size, v.limit)
 		if o == nil || o.Facts(&scope.Lab.Target).NoStart {
 			return err
@@ -96,7 +96,13 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 			slower = o
 		}
 		return err
-	})
+	}
+	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error { return size(ctx, variants[i]) })
+	// The screen shows no faster servers, but they decide whether it warns of the calibration, or of slower ones.
+	fasterDecides := gpusOf(y.Uncalibrated) < a.Best.GPUs || y.Slower == nil
+	if err == nil && !ifFaster.applies && fasterDecides {
+		err = size(ctx, ifFaster)
+	}
 	if err != nil {
 		return nil, err
 	}

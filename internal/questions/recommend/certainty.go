@@ -23,16 +23,18 @@ import (
 // oversize is the factor by which the fleets that only check the winner may exceed it, or --max-gpus.
 const oversize = 4
 
+// gpusOf returns the GPUs of a fleet, or +Inf for none.
+func gpusOf(f *study.Fleet) float64 {
+	if f == nil {
+		return math.Inf(1)
+	}
+	return f.GPUs
+}
+
 // calibrationFinding warns if the corrections from measured runs decide the answer.
 func calibrationFinding(a *Answer) (found metrics.Findings) {
-	gpus := func(f *study.Fleet) float64 {
-		if f == nil {
-			return math.Inf(1)
-		}
-		return f.GPUs
-	}
 	y := &a.Sensitivity
-	if n := gpus(y.Uncalibrated); n < gpus(y.Faster) || n > gpus(y.Slower) {
+	if n := gpusOf(y.Uncalibrated); n < min(gpusOf(y.Faster), a.Best.GPUs) || n > gpusOf(y.Slower) {
 		needs := "no size that was tried meets the SLO"
 		if y.Uncalibrated != nil {
 			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)

@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // headroom finds how much more traffic the best fleet takes: first on the given traffic, and then on its copies.
@@ -19,45 +21,45 @@ func headroom(ctx context.Context, sel *search.Selection, best *search.Outcome, 
 	if err != nil || sel.Uses().Headroom == nil || a.Headroom == nil {
 		return found, err
 	}
-	return found, lowerLoad(ctx, sel.Uses().Headroom, best, a)
+	return found, lowerLoad(ctx, sel.Uses(), best, a)
 }
 
 // percentOf returns a factor on the load in percent, in which the steps of the headroom are whole numbers.
 func percentOf(factor float64) float64 { return math.Round(100 * factor) }
 
-// lowerLoad lowers the margin to the highest load that also holds on the copies of a search. It first tries the
+// lowerLoad lowers the margin to the highest load that also holds on the copies. It first tries the
 // highest load that has passed, or the lowest if a run has many copies, and then bisects.
-func lowerLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) error {
-	b := sweep.NewBracket(sweep.Scale)
-	b.Meets = 100
-	for _, l := range a.Loads {
-		if l.Meets && l.Factor > 1 {
-			b.Grid = append(b.Grid, percentOf(l.Factor))
-		}
-	}
-	if b.Grid == nil {
+func lowerLoad(ctx context.Context, uses search.Uses, best *search.Outcome, a *Answer) error {
+	b := sweep.NewHeadroom(search.HeadroomStep)
+	first := percentOf(*a.Headroom)
+	b.Grid = slices.DeleteFunc(b.Grid, func(percent float64) bool { return percent > first })
+	if len(b.Grid) == 0 {
 		return nil
 	}
-	first := percentOf(*a.Headroom)
-	if s.HasManyCopies() {
+	if uses.Headroom.HasManyCopies() {
 		first = b.Grid[0]
 	}
 	return b.Narrow(first, func(percent float64) (sweep.Verdict, error) {
 		factor := percent / 100
-		t, err := s.Scaled(ctx, best.Base, factor)
+		t, err := uses.Checks.Scaled(ctx, best.Base, factor) // the bisection may have skipped this load
+		if err != nil {
+			return sweep.Unknown, err
+		}
+		a.addLoad(factor, t)
+		if !t.Meets(&a.Target) {
+			return sweep.Misses, nil
+		}
+		t, err = uses.Headroom.Scaled(ctx, best.Base, factor)
 		if err != nil || t.Meets(&a.Target) || untried(t, &a.Target) != nil {
 			return sweep.Holds, err
 		}
-		a.Loads = slices.DeleteFunc(a.Loads, func(l study.Load) bool { return l.Factor >= factor })
-		a.Headroom = new(a.Loads[len(a.Loads)-1].Factor)
-		a.addLoad(factor, t, &a.Target)
+		a.addLoad(factor, t)
 		a.Loads[len(a.Loads)-1].Repeated = true
 		return sweep.Misses, nil
 	})
 }
 
-// raiseLoad gives the best fleet more users in steps of 5 %, until it fails or they have doubled. On an excerpt the
-// steps are 20 % while it passes. Only loads that were reached count.
+// raiseLoad bisects the users that the best fleet takes, up to twice as many. Only loads that were reached count.
 func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
 	arrival, target := &best.Point.Plan.Arrival, &a.Target
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
@@ -66,24 +68,15 @@ func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *A
 	if !best.Reached() { // the findings of the best fleet say why
 		return nil, nil
 	}
-	a.addLoad(1, best.Trial, target)
-	b := sweep.NewHeadroom(5)
-	b.Propose = func() float64 {
-		step := 5
-		if a.Search.Excerpt && !b.HasFailed() {
-			step = 20
-		}
-		guessLoads(s, best, int(b.Meets)+step, step)
-		return b.Meets + float64(step)
-	}
+	a.addLoad(1, best.Trial)
 	var miss *study.Trial // at the lowest load that has not held
-	err = b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
+	b, err := s.BisectLoad(best, func(percent float64) (sweep.Verdict, error) {
 		t, err := s.Scaled(ctx, best.Base, percent/100)
 		if err != nil || !t.Meets(target) || !t.Reached() {
 			miss = t
 			return sweep.Misses, err
 		}
-		a.addLoad(percent/100, t, target)
+		a.addLoad(percent/100, t)
 		return sweep.Holds, nil
 	})
 	if err != nil || miss == nil {
@@ -93,22 +86,11 @@ func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *A
 		found.Join(f.Reworded("With %v %% more traffic: %s", b.Fails-100, f.Text).AtMost(metrics.Caution))
 	}
 	if found == nil {
-		a.addLoad(b.Fails/100, miss, target)
+		a.addLoad(b.Fails/100, miss)
 	} else if len(a.Loads) == 1 {
 		a.Headroom, a.Loads = nil, []study.Load{}
 	}
 	return found, nil
-}
-
-// guessLoads starts the next few steps after a percentage of the load on idle cores.
-func guessLoads(s *search.Search, best *search.Outcome, percent, step int) {
-	const reach = 20 // far beyond its capacity, a fleet holds most calls in memory
-	for next := percent + step; next <= min(sweep.MostPercent, percent+reach); next += step {
-		s.Space().Scope().Lab.Runner.Guess(func(ctx context.Context) error {
-			_, err := s.Scaled(ctx, best.Base, float64(next)/100)
-			return err
-		})
-	}
 }
 
 // untried returns why a trial does not show whether the fleet takes its load, or nil if it does.
@@ -122,14 +104,19 @@ func untried(t *study.Trial, target *study.Target) (why metrics.Findings) {
 	return why
 }
 
-// addLoad records the trial of the best fleet under a multiple of the load.
-func (a *Answer) addLoad(factor float64, t *study.Trial, target *study.Target) {
-	meets := t.Meets(target)
+// addLoad records the trial of the best fleet under a multiple of the load, and keeps the loads in rising order. A miss
+// ends the list, so the headroom is the last load before it.
+func (a *Answer) addLoad(factor float64, t *study.Trial) {
+	meets := t.Meets(&a.Target)
+	a.Loads = slices.DeleteFunc(a.Loads, func(l study.Load) bool { return l.Factor == factor || l.Factor > factor && !meets })
 	a.Loads = append(a.Loads, study.Load{
-		Factor: factor, Attainment: t.Attainment, Lowest: t.Lowest, Meets: meets, Latency: t.LatencyAt(target),
+		Factor: factor, Attainment: t.Attainment, Lowest: t.Lowest, Meets: meets, Latency: t.LatencyAt(&a.Target),
 	})
-	if meets {
-		a.Headroom = &factor
+	slices.SortFunc(a.Loads, func(x, y study.Load) int { return cmp.Compare(x.Factor, y.Factor) })
+	for _, l := range a.Loads {
+		if l.Meets {
+			a.Headroom = &l.Factor
+		}
 	}
 }
 
@@ -171,6 +158,13 @@ func oneFewer(ctx context.Context, sel *search.Selection, best *search.Outcome, 
 	o, err := sel.OneFewer(ctx, best)
 	a.OneFewer = search.FleetOf(sel.Space().Scope(), o)
 	return lockStepOf(o, best), err
+}
+
+// oneFewerMayShow reports whether the first screen may depend on [oneFewer]. It shows that fleet in place of an unknown
+// headroom, and warns if a closed loop falls into lock step on it.
+func oneFewerMayShow(best *search.Outcome, a *Answer) bool {
+	arrival := &best.Point.Plan.Arrival
+	return a.Headroom == nil && a.MaxLoad == nil || arrival.Users != nil || arrival.Mode == workload.ModeConcurrency
 }
 
 // lockStepOf warns if the users fell into lock step on a smaller fleet, which may be nil, but not on the best one.

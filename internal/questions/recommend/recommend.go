@@ -29,9 +29,14 @@ type Question struct {
 	NamesShare bool
 	ModelError float64 // the share by which pass times may be off
 
-	// Better, if set, hears of each fleet that is cheaper than those before.
+	// OnlyScreen says that nobody sees more of the answer than its first screen. A brief answer then lacks the figures
+	// that decide nothing there.
+	OnlyScreen bool
+
+	// Better, if set, hears of each fleet that is cheaper than those before. It is not confirmed yet.
 	Better func(*study.Fleet)
-	// Answered, if set, hears of the best fleet of a large question, before that is described.
+	// Answered, if set, hears of the first fleet that is confirmed, of each cheaper one, and of the best fleet if that
+	// is yet another.
 	Answered func(*study.Fleet)
 	// Attempted, if set, hears of each load that Maximize has tried, with a fleet that holds it or nil.
 	Attempted func(load float64, holds *study.Fleet)
@@ -115,7 +120,7 @@ func (s *Study) size(ctx context.Context) (*Answer, error) {
 	return s.answer(ctx, s.current, 0, nil)
 }
 
-// SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is the answer.
+// SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is confirmed.
 func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	if s.current == nil {
 		return nil, false

@@ -136,10 +136,10 @@ func (l *Lab) runBy(
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
 		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
 		NoGaps: p.NoGaps, Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
-	if p.Longer {
-		spec.CapacityCheck = run.IfBusy
-	} else if p.Inner {
+	if p.Inner {
 		spec.CapacityCheck = run.Never
+	} else if p.Longer {
+		spec.CapacityCheck = run.IfBusy
 	}
 	return outcome(ctx, spec)
 }

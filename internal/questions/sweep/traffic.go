@@ -16,6 +16,8 @@ type Traffic struct {
 	AnswerTokens int32
 	// NoGaps is for a trial that is no row of the results, which alone show inter-token latencies.
 	NoGaps bool
+	// NoFullLoad leaves out the second run at full load, which otherwise checks the copies of a rate.
+	NoFullLoad bool
 }
 
 // Run returns the trial of a configuration on the traffic, and its point. An impossible configuration has a
@@ -28,6 +30,7 @@ func (t Traffic) Run(ctx context.Context, l *Lab, b *config.Base, abort bool) (*
 	p.Variation.AnswerTokens = t.AnswerTokens
 	p.NoGaps = t.NoGaps
 	p.asInner()
+	p.Inner = p.Inner || t.NoFullLoad
 	result, err := l.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err
 }

@@ -101,8 +101,8 @@ func (r *Row) Expected() *metrics.Expected {
 const (
 	EventTrial  = "trial"  // a trial has ended
 	EventKnee   = "knee"   // a search has found its knee, or the slower one too
-	EventBest   = "best"   // a fleet is cheaper than those before
-	EventAnswer = "answer" // the best fleet of a large search is final, and its checks follow
+	EventBest   = "best"   // a fleet is cheaper than those before, but not yet confirmed
+	EventAnswer = "answer" // a fleet is confirmed, and is the answer unless another such event follows
 	EventLoad   = "load"   // a search for the highest load has found a fleet for one, or none
 )
 

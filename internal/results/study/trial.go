@@ -82,6 +82,8 @@ type Trial struct {
 	Calls int `json:"calls,omitempty"`
 	// MostlyTPOT reports that more calls missed the bound on TPOT than that on TTFT, also in an aborted trial.
 	MostlyTPOT bool `json:"mostly_tpot,omitempty"`
+	// FullPool is "prefill" or "decode" if that pool keeps a split from sustaining its rate, as a run at full load has shown.
+	FullPool string `json:"full_pool,omitempty"`
 	// Drained reports that the fleet fell wholly idle between its busiest period and the last arrival, or
 	// for a quarter of an hour between any two, or that the load in the fleet fell to half after that period.
 	Drained bool `json:"drained,omitempty"`

@@ -35,13 +35,13 @@ type sample struct {
 // draw returns so many calls with the means of t. If the context is too short for an open spread, it lowers
 // that spread in t.
 func (t *Traffic) draw(calls int, seed uint64) (*sample, error) {
-	s, err := t.drawUntilFit(calls, seed)
+	s, err := t.sampleOf(calls, seed)
 	for _, spread := range []float64{0.5, 0.25, 0} {
 		if err == nil || !t.OpenSpread || t.addsLittle() {
 			break
 		}
 		t.Spread = spread
-		s, err = t.drawUntilFit(calls, seed)
+		s, err = t.sampleOf(calls, seed)
 	}
 	return s, err
 }

@@ -106,11 +106,8 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 	a.Profile = &profile
 	t.staggered = t.RampMs(a, w) > 0
 	const mostRepeated = 50_000 // they stay in memory
-	s, err := t.draw(t.enough(min(2*slots*t.meanTurns(), mostRepeated)), seed)
-	if err != nil {
-		return nil, invalid.In("trace", err)
-	}
-	return s.trace(timing{pauses: a.Users != nil, rests: a.Users != nil}), nil
+	calls, err := t.loop(t.enough(min(2*slots*t.meanTurns(), mostRepeated)), seed, a.Users != nil)
+	return calls, invalid.In("trace", err)
 }
 
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open

@@ -61,6 +61,8 @@ type Traffic struct {
 	OpenSpread bool
 	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
 	TurnS float64
+	// Draws, if set, has the calls that other runs of a study have drawn.
+	Draws *Draws
 
 	prompts, answers [2]int // the least and the most tokens of the last trace
 	staggered        bool   // the slots of the last load open one after another

@@ -53,10 +53,12 @@ func LoadForCopies(t trace.Trace) (*Pool, error) {
 	})
 }
 
+// KeptRoundsBytes limits the copies that a [Pooled] trace keeps for [LoadForRounds].
+const KeptRoundsBytes = 128 << 20
+
 // LoadForRounds returns the pool for [Pool.Repeated], sorted by compare unless that is nil. The runs of a [Pooled]
 // trace share the unsorted one, with the copies of its first rounds.
 func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, error) {
-	const keptBytes = 128 << 20
 	if own, ok := t.(*pooled); ok && compare != nil {
 		t = own.Trace
 	}
@@ -70,7 +72,7 @@ func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, er
 			slices.SortStableFunc(p.tasks, compare)
 		}
 		if _, ok := t.(*pooled); ok {
-			p.repeated = make([]atomic.Pointer[trace.Task], p.Len()*int(keptBytes/max(1, p.CopyBytes())))
+			p.repeated = make([]atomic.Pointer[trace.Task], p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())))
 		}
 		return p, nil
 	})

@@ -90,7 +90,11 @@ func (sel *Selection) confirm(ctx context.Context) (*Outcome, error) {
 			sel.refuted = i + 1
 		}
 	}
-	return sel.cheapestWith(canWin), nil
+	best := sel.cheapestWith(canWin)
+	if best != nil && sel.OnConfirmed != nil {
+		sel.OnConfirmed(best, sel.confirmationOf(best))
+	}
+	return best, nil
 }
 
 // TestRivals confirms the fleets that are shown beside the best one, so that the comparison is fair. One that
@@ -116,22 +120,31 @@ func (sel *Selection) conclude(ctx context.Context, best *Outcome, a *study.Reco
 	case sel.needsNoCopies(best):
 		return best, nil
 	}
-	last := sel.after(len(sel.stages))
-	long, err := last.Try(ctx, best.Candidate)
-	if err != nil {
+	if _, err := sel.after(len(sel.stages)).Try(ctx, best.Candidate); err != nil {
 		return nil, err
 	}
-	a.Confirmation = &study.Confirmation{
-		Holds: true, SpanMs: last.traffic.Copies.LastsMs(),
-		Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached(),
-	}
-	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.traffic.Copies)
+	a.Confirmation = sel.confirmationOf(best)
 	if sel.isRefuted(winner) {
 		a.Confirmation.Replaced = FleetOf(sel.scope, winner)
 		a.Confirmation.Replaced.Meets = false
 		a.Confirmation.Replaced.Reason = failsWhenRepeated
 	}
 	return best, nil
+}
+
+// confirmationOf describes the last stage of a fleet that holds, or returns nil if it has run on none.
+func (sel *Selection) confirmationOf(o *Outcome) *study.Confirmation {
+	last := sel.after(len(sel.stages))
+	long := last.tried.get(o.Candidate)
+	if sel.stages == nil || long == nil {
+		return nil
+	}
+	c := &study.Confirmation{
+		Holds: true, SpanMs: last.traffic.Copies.LastsMs(),
+		Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached(),
+	}
+	c.USDPerMillion, c.USDPerMillionTokens = steadyPrices(long, last.traffic.Copies)
+	return c
 }
 
 // isRefuted reports whether a fleet has failed on some copies.

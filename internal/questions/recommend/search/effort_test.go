@@ -32,7 +32,7 @@ func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
 		return &finalist{Outcome: o}
 	}
 	for instances, want := range map[int]bool{24: false, 25: true} {
-		gains, err := s.anyGains(t.Context(), with(22), []*finalist{with(21), with(instances)}, 5)
+		gains, err := s.anyGains(t.Context(), with(22), []*finalist{with(21), with(instances)})
 		expect.NoError(t, err)
 		expect.Equal(t, instances, gains, want)
 	}

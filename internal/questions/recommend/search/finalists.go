@@ -139,10 +139,7 @@ func (sel *Selection) advance(ctx context.Context, k *finalist) error {
 	}
 	like := k.Candidate
 	if miss := stage.tried.get(like); k.Kind == space.PairedPools && miss != nil { // mostly only one pool is too small
-		pool := space.Prefill
-		if miss.MostlyTPOT {
-			pool = space.Decode
-		}
+		pool := miss.shortPool()
 		like = like.With(pool, like.Counts[pool]+1)
 	}
 	o, err := stage.Resize(ctx, k.Shape, like, UpTo(sel.scope.MaxGPUs))

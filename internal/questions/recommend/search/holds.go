@@ -9,14 +9,16 @@ import (
 )
 
 // HoldsWith reports whether the best fleet, with a change to its servers, starts and passes the runs that made it the
-// answer: the given traffic, and the last stage of its confirmation.
+// answer: the given traffic, and the last stage of its confirmation. A brief answer skips that stage if the change has
+// not lowered the attainment on the given traffic.
 func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []keys.Assignment) (bool, error) {
 	c := best.AuxiliaryWith(change...).WithCounts(best.Counts...)
 	o, err := sel.given.Try(ctx, c)
 	if err != nil || !o.Passed {
 		return false, err
 	}
-	if sel.stages == nil || sel.needsNoCopies(o) {
+	attainsAsMuch := sel.roughSides && o.Attained() >= best.Attained()
+	if sel.stages == nil || sel.needsNoCopies(o) || attainsAsMuch {
 		return true, nil
 	}
 	o, err = sel.after(len(sel.stages)).Try(ctx, c)

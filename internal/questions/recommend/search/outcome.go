@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Outcome is a candidate with its trial. It has passed if the run was whole and met the target.
@@ -44,6 +45,15 @@ func (o *Outcome) InFlight() float64 {
 // billedMs returns the time for which the fleet of a whole run was paid.
 func (o *Outcome) billedMs() float64 {
 	return 3600e3 * o.Figure(summarykey.ScalingGPUHours) / float64(o.NumGPUs())
+}
+
+// shortPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load, or
+// else the one whose bound most calls have missed.
+func (o *Outcome) shortPool() int {
+	if o.FullPool == metrics.DecodePool.String() || o.FullPool == "" && o.MostlyTPOT {
+		return space.Decode
+	}
+	return space.Prefill
 }
 
 // costsMore reports whether an outcome costs more than another. nil costs more than any.

@@ -29,7 +29,10 @@ type Selection struct {
 
 	given *Search            // on the given traffic
 	reach map[space.Cell]int // the result of [Search.Explore]
-	large bool               // the result of [isLarge] once the winner was confirmed
+
+	// OnConfirmed, if set, hears of the cheapest fleet that holds after each confirmation, and of its longer run, which
+	// may be nil. A later step may find another fleet.
+	OnConfirmed func(*Outcome, *study.Confirmation)
 
 	compared   []string // the axes whose other values have been sized
 	roughSides bool     // see [finisher.skipLosers]
@@ -72,9 +75,6 @@ func (sel *Selection) Given() *Search { return sel.given }
 // Closest returns the fleet that missed the target least if none has passed, or else nil.
 func (sel *Selection) Closest() *Outcome { return sel.closest }
 
-// IsLarge reports whether finding and confirming the winner has been much work.
-func (sel *Selection) IsLarge() bool { return sel.large }
-
 // Run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
 // a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
 func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
@@ -85,11 +85,11 @@ func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation
 	if err != nil {
 		return nil, err
 	}
-	sel.large = sel.effort.Large || isLarge(sel.scope) || sel.excerpt != nil
+	large := sel.effort.Large || isLarge(sel.scope) || sel.excerpt != nil
 	f := &finisher{Selection: sel, gpus: gpus, answer: a}
 	steps := f.fullSteps()
 	hasLead := best != nil || sel.excerpt != nil
-	if sel.large && hasLead && !sel.effort.Thorough {
+	if large && hasLead && !sel.effort.Thorough {
 		steps = f.briefSteps()
 	}
 	for _, do := range steps {

@@ -28,7 +28,7 @@ func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
 		expect.NoError(t, sel.TestRivals(t.Context()))
 		expect.Same(t, "best", fleetIn(best)+fleetIn(sel.Unrefuted()), "large[3]large[3]")
 		expect.Same(t, "announced", announced, []float64{6})
-		expect.Same(t, "search", fmt.Sprint(a.Search.Proven, a.Search.Brief, a.Search.Excerpt, sel.IsLarge(), a.Confirmation), fmt.Sprint(!large, large, false, large, nil))
+		expect.Same(t, "search", fmt.Sprint(a.Search.Proven, a.Search.Brief, a.Search.Excerpt, a.Confirmation), fmt.Sprint(!large, large, false, nil))
 		other := sel.Alternatives(best)
 		expect.Same(t, "alternatives", len(other), 1)
 		expect.Same(t, "alternative", fmt.Sprintln(string(other[0].Value), other[0].Fleet.GPUs, other[0].Fleet.Instances, other[0].Asked, other[0].Excluded, other[0].Advisory, other[0].Fleet.Estimated), "\"small\" 9 9 true false false false\n")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -127,7 +126,7 @@ const leastGain = 15
 // leaveDefaults returns a fleet of the best one's cost that gains [leastGain] by leaving a default, or else the best
 // one. It must gain that on all the traffic on which the headroom is measured.
 func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tieList) (*Outcome, error) {
-	const step = 5
+	const step = HeadroomStep
 	isTuned := func(h *space.Shape) bool { return h.Tuned() > best.Tuned() }
 	handicap := func(k *finalist) int { return (leastGain - step) * space.OneIf(isTuned(k.Shape)) } // a draw keeps the default
 	left, err := sel.contenders(ctx, best, ties, isTuned)
@@ -135,7 +134,7 @@ func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tie
 		return nil, err
 	}
 	plain, winner := left[0], left[0]
-	if gains, err := sel.Uses().Checks.anyGains(ctx, plain, left[1:], step); err != nil || !gains {
+	if gains, err := sel.Uses().Checks.anyGains(ctx, plain, left[1:]); err != nil || !gains {
 		return best, err
 	}
 	for _, s := range []*Search{sel.Uses().Checks, sel.Uses().Headroom} {
@@ -154,13 +153,11 @@ func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tie
 
 // anyGains reports whether one of some fleets passes at [leastGain] above the headroom of a plain one. Mostly none does,
 // and the answer needs that headroom anyway, so each of them costs one trial.
-func (s *Search) anyGains(ctx context.Context, plain *finalist, others []*finalist, step int) (bool, error) {
+func (s *Search) anyGains(ctx context.Context, plain *finalist, others []*finalist) (bool, error) {
 	if len(others) == 0 {
 		return false, nil
 	}
-	b := sweep.NewHeadroom(step)
-	b.Propose = func() float64 { return nextLoad(b, plain, step) }
-	err := b.Narrow(0, func(load float64) (sweep.Verdict, error) {
+	b, err := s.BisectLoad(plain.Outcome, func(load float64) (sweep.Verdict, error) {
 		passes, err := s.passesAt(ctx, plain, int(load))
 		return sweep.VerdictOf(passes), err
 	})
@@ -180,13 +177,6 @@ func (s *Search) passesAt(ctx context.Context, k *finalist, percent int) (bool, 
 	}
 	t, err := s.Scaled(ctx, k.Base, float64(percent)/100)
 	return err == nil && t.Meets(&s.scope.Lab.Target), err
-}
-
-// nextLoad proposes the percentage of the load at which a search for headroom tries a fleet next.
-func nextLoad(b *sweep.Bracket, k *finalist, step int) float64 {
-	ofAnInstance := max(10, 100/slices.Max(k.Counts)) // the cheapest size seldom has more to spare
-	middle := (b.Meets + min(b.Fails, float64(sweep.MostPercent+step))) / 2
-	return float64(min(int(middle), int(b.Meets)+ofAnInstance) / step * step)
 }
 
 // prefer puts a finalist before the others of its cost, and returns the best fleet that holds.
@@ -248,7 +238,7 @@ func (sel *Selection) contenders(ctx context.Context, best *Outcome, ties tieLis
 func (s *Search) outlasting(ctx context.Context, left []*finalist, step int, handicap func(*finalist) int) ([]*finalist, error) {
 	const most = sweep.MostPercent
 	b := sweep.NewHeadroom(step)
-	b.Propose = func() float64 { return nextLoad(b, left[0], step) }
+	b.Propose = func() float64 { return nextLoad(b.Meets, b.Fails, left[0].Outcome, step) }
 	err := b.Narrow(0, func(load float64) (sweep.Verdict, error) {
 		if len(left) == 1 {
 			return sweep.Unknown, nil
@@ -273,12 +263,4 @@ func (s *Search) outlasting(ctx context.Context, left []*finalist, step int, han
 		return sweep.VerdictOf(len(passing) > 0), err
 	})
 	return left, err
-}
-
-// guessLoads starts a configuration under percentages of the load.
-func (s *Search) guessLoads(b *config.Base, percents ...int) (withdraw func()) {
-	return s.scope.Lab.Runner.GuessEach(len(percents), func(ctx context.Context, i int) error {
-		_, err := s.Scaled(ctx, b, float64(percents[i])/100)
-		return err
-	})
 }

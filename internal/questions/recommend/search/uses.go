@@ -34,7 +34,7 @@ func (sel *Selection) Uses() Uses {
 	}
 	if n := sel.rivalStages(); n > 0 {
 		u.Headroom = sel.after(max(1, sel.refuted))
-		u.Rivals = sel.after(n)
+		u.Rivals = sel.forSideRows(sel.after(n).traffic)
 	} else if sel.stages != nil && sel.mayHideOverload() {
 		u.Headroom = sel.after(1)
 	}
@@ -47,6 +47,15 @@ func (sel *Selection) mayHideOverload() bool {
 	c := sel.scope.Base.Written()
 	isTight := c.SLA != nil && c.SLA.TTFTMs != nil && *c.SLA.TTFTMs < sweep.LongerMs/100
 	return c.Arrival.Rate != nil && !isTight
+}
+
+// forSideRows returns the search for a row beside the answer on some traffic. In a brief answer, a rate needs no run at
+// full load if its copies are long enough to show an overload themselves.
+func (sel *Selection) forSideRows(t sweep.Traffic) *Search {
+	isRate := sel.scope.Base.Written().Arrival.Rate != nil
+	showsOverload := isRate && t.Copies.LastsMs() >= sweep.LongerMs && !sel.mayHideOverload()
+	t.NoFullLoad = sel.roughSides && showsOverload
+	return sel.given.on(t)
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
@@ -74,5 +83,5 @@ func (sel *Selection) Under(opposite *sweep.Opposite, fleet *Outcome) *Search {
 	if t.Copies.Copies == 0 {
 		t.Every = sel.Uses().Checks.traffic.Every
 	}
-	return sel.given.on(t)
+	return sel.forSideRows(t)
 }

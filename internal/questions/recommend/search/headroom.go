@@ -1,0 +1,45 @@
+package search
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+)
+
+// HeadroomStep is the precision of a fleet's headroom, in percent of the given load.
+const HeadroomStep = 5
+
+// BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try judges a
+// load by [Search.Scaled], which idle cores begin for the loads that may follow.
+func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
+	b := sweep.NewHeadroom(HeadroomStep)
+	b.Propose = func() float64 { return nextLoad(b.Meets, b.Fails, fleet, HeadroomStep) }
+	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
+		var next []int
+		for _, open := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
+			if load := nextLoad(open[0], open[1], fleet, HeadroomStep); load > open[0] {
+				next = append(next, int(load))
+			}
+		}
+		defer s.guessLoads(fleet.Base, next...)()
+		return try(percent)
+	})
+}
+
+// nextLoad proposes the percentage of the load at which a fleet is tried next, between one that it meets and one that
+// it fails, which may be +Inf.
+func nextLoad(meets, fails float64, fleet *Outcome, step int) float64 {
+	ofAnInstance := max(10, 100/slices.Max(fleet.Counts)) // the cheapest size seldom has more to spare
+	middle := (meets + min(fails, float64(sweep.MostPercent+step))) / 2
+	return float64(min(int(middle), int(meets)+ofAnInstance) / step * step)
+}
+
+// guessLoads starts a configuration under percentages of the load.
+func (s *Search) guessLoads(b *config.Base, percents ...int) (withdraw func()) {
+	return s.scope.Lab.Runner.GuessEach(len(percents), func(ctx context.Context, i int) error {
+		_, err := s.Scaled(ctx, b, float64(percents[i])/100)
+		return err
+	})
+}

@@ -1,0 +1,43 @@
+package run
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// poolWaitsMs returns how long a request has waited for the prefill pool and for the decode pool. Both are NaN unless it
+// has passed through those.
+func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
+	h := r.Handoff
+	if h == nil || math.IsNaN(h.DecodeAdmitMs) {
+		return math.NaN(), math.NaN()
+	}
+	forBlocks := max(0, h.ReservedMs-h.HeldMs)
+	if h.ReservedMs <= r.SubmitMs { // SGLang reserves the decode rank's blocks before it computes the prompt
+		forBlocks = h.ReservedMs - r.ArrivalMs
+	}
+	return r.AdmitMs - r.SubmitMs, forBlocks + h.DecodeAdmitMs - h.ActivatedMs
+}
+
+// fullPool returns the pool that has limited a split at full load, or [metrics.Aggregated] if there was no split.
+// A full decode pool also holds up the prefill pool, which keeps each prompt's blocks until they are fetched, and it
+// may only slow down as its batches grow. So the prefill pool is full only if calls wait for it alone.
+func fullPool(calls []requestSpan) metrics.Pool {
+	const longWaitMs = 1000 // far more than the rest of a pass, for which a call waits in any pool
+	var handedOff, prefillMs, decodeMs float64
+	for _, c := range calls {
+		if !math.IsNaN(float64(c.decodeWaitMs)) {
+			handedOff++
+			prefillMs += float64(c.prefillWaitMs)
+			decodeMs += float64(c.decodeWaitMs)
+		}
+	}
+	switch {
+	case handedOff == 0:
+		return metrics.Aggregated
+	case prefillMs/handedOff > longWaitMs && decodeMs/handedOff < longWaitMs:
+		return metrics.PrefillPool
+	}
+	return metrics.DecodePool
+}
