@@ -113,15 +113,29 @@ func searches(chat source) []workload {
 	}
 }
 
-// defaultSearches size one client on two cards, and a load whose first winner fails the longer run. Like
-// [agentSizing], they have two jobs.
-func defaultSearches() []workload {
-	return []workload{
-		{name: "ask-one-client", mayFindNone: true, command: words("recommend --input 86785 --output 500 --concurrency 1 " +
-			"--model Qwen3.6-35B-A3B-int4 --gpu 2x5090 --slo ttft<=8s,tpot<=10ms --jobs 2")},
-		{name: "ask-replaced", command: words("recommend --input 3000 --output 300 --cached 40% --rate 20 " +
-			"--model qwen3-32b --gpu a100-sxm-80 --slo ttft<=2s,tpot<=40ms --attain 95% --jobs 2")},
+// defaultSearches are timed as a user sees them, with their first screen. Like [agentSizing], they have two jobs.
+func defaultSearches() (list []workload) {
+	for _, q := range []struct {
+		name, flags string
+		timesAnswer bool // a second workload ends when the answer is named
+	}{
+		{"readme", "examples/gateway.csv --model llama-3.1-70b --gpu h200-sxm --price 3.20 --slo ttft<=3s,tpot<=60ms --attain 95%", false},
+		{"one-client", "--input 86785 --output 500 --concurrency 1 --model Qwen3.6-35B-A3B-int4 --gpu 2x5090 --slo ttft<=8s,tpot<=10ms", false},
+		{"long-prompts", "--input 120000 --output 1000 --cached 90% --users 5 --model llama-3.3-70b --gpu h200-sxm --slo ttft<=30s,tpot<=50ms --attain 95%", false},
+		{"users", "--input 4000 --output 500 --cached 60% --users 200 --model llama-3.3-70b --gpu h100-sxm --slo ttft<=3s,tpot<=50ms --attain 95%", true},
+		{"replaced", "--input 3000 --output 300 --cached 40% --rate 20 --model qwen3-32b --gpu a100-sxm-80 --slo ttft<=2s,tpot<=40ms --attain 95%", true},
+		{"gemma", "--input 2000 --output 350 --cached 30% --rate 30 --model gemma-3-27b --gpu h100-sxm --slo ttft<=1s,tpot<=35ms --attain 95%", true},
+	} {
+		w := workload{name: "ask-" + q.name, command: words("recommend --jobs 2 " + q.flags), screen: true, mayFindNone: q.name == "one-client"}
+		list = append(list, w)
+		if q.timesAnswer {
+			w.against = w.name
+			w.name += "-answer"
+			w.untilAnswer = true
+			list = append(list, w)
+		}
 	}
+	return list
 }
 
 // agentSizing is a default search for 50 coding agents. It has two jobs on any machine, since more would add guessed trials.
@@ -131,5 +145,5 @@ func agentSizing() []workload {
 		return nil
 	}
 	ask := words("recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
-	return []workload{{name: "ask-kimi-agents", command: append(ask, agents...)}}
+	return []workload{{name: "ask-kimi-agents", command: append(ask, agents...), screen: true}}
 }

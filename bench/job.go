@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -53,6 +54,8 @@ func (j *job) run(trace, out string) (result, error) {
 	switch {
 	case j.peer != nil:
 		return j.process(fill(j.peer), out, j.summary)
+	case j.screen:
+		return j.process(slices.Concat([]string{j.program}, fill(j.command)), out, false)
 	case j.command != nil:
 		return j.process(slices.Concat([]string{j.program}, fill(j.command), []string{"--quiet", "--json"}), out, false)
 	case j.sizes == 0:
@@ -95,11 +98,14 @@ func (j *job) process(args []string, out string, checks bool) (result, error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), j.env...)
 	started := time.Now()
-	output, err := cmd.CombinedOutput()
+	output := &watcher{job: j, cmd: cmd}
+	cmd.Stdout = output
+	cmd.Stderr = output
+	err := cmd.Run()
 	wall := time.Since(started)
-	isAnswer := j.mayFindNone && cmd.ProcessState.ExitCode() == 3
+	isAnswer := output.hasStopped || j.mayFindNone && cmd.ProcessState.ExitCode() == 3
 	if err != nil && !isAnswer {
-		return result{}, fmt.Errorf("%w: %s", err, output)
+		return result{}, fmt.Errorf("%w: %s", err, output.text)
 	}
 	r := result{
 		Workload: j.name, Against: j.against, Requests: j.requests(), WallS: wall.Seconds(),
@@ -110,6 +116,22 @@ func (j *job) process(args []string, out string, checks bool) (result, error) {
 		return r, j.check(out)
 	}
 	return r, nil
+}
+
+// watcher keeps the output of a job's process, and stops that if it only runs until its answer.
+type watcher struct {
+	job        *job
+	cmd        *exec.Cmd
+	text       []byte
+	hasStopped bool
+}
+
+func (w *watcher) Write(p []byte) (int, error) {
+	w.text = append(w.text, p...)
+	if w.job.untilAnswer && !w.hasStopped && bytes.Contains(w.text, []byte("reprise: answer:")) {
+		w.hasStopped = w.cmd.Process.Kill() == nil
+	}
+	return len(p), nil
 }
 
 func (w *workload) requests() int64 { return max(1, w.scale) * w.trace.requests }

@@ -30,6 +30,8 @@ type workload struct {
 	command []string
 	// mayFindNone accepts a search in which no fleet meets the SLO.
 	mayFindNone bool
+	// screen has the command print its first screen instead of JSON. untilAnswer also ends it once it names its answer.
+	screen, untilAnswer bool
 }
 
 // figures are AISimulate's results, which show that the work is the same. 0 is not checked.

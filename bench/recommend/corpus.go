@@ -27,7 +27,8 @@ const leastSaving = 0.2
 type result struct {
 	cost      float64 // infinite if it found none
 	calls     int
-	isRefuted bool // its first winner failed on the repeated traffic
+	isRefuted bool    // its first winner failed on the repeated traffic
+	firstCost float64 // of the first fleet that it confirmed, or 0
 }
 
 // merit sums what a shortcut does for the questions.
@@ -62,6 +63,7 @@ func checkCorpus() (ok bool) {
 	must(kept, os.MkdirAll(kept, 0o777))
 	ok = true
 	merits := make([]merit, len(search.Shortcuts))
+	var undercut []string
 	for _, q := range readCorpus() {
 		if !isChosen(q.name) {
 			continue
@@ -74,6 +76,9 @@ func checkCorpus() (ok bool) {
 			cheapest = b.cheapest(with.cost)
 		}
 		fmt.Printf("%-18s costs %v, cheapest %v; %d calls, %d configurations, first winner refuted: %t\n", q.name, with.cost, cheapest, with.calls, len(b.space.Shapes()), with.isRefuted)
+		if with.cost < with.firstCost {
+			undercut = append(undercut, fmt.Sprintf("%s (%v, %v)", q.name, with.firstCost, with.cost))
+		}
 		ok = ok && with.cost <= q.found && cheapest == q.cheapest
 		if *against != "" && with.cost > cheapest {
 			before := q.costBy(*against, log)
@@ -84,6 +89,7 @@ func checkCorpus() (ok bool) {
 			merits[i].add(q.name, with, b.search(shortcut))
 		}
 	}
+	fmt.Printf("\na later step undercuts the first confirmed fleet of %d questions: %s\n", len(undercut), strings.Join(undercut, ", "))
 	return printMerits(merits) && ok
 }
 
@@ -120,8 +126,12 @@ func (b *bench) begin() *sweep.Lab {
 func (b *bench) search(without search.Shortcut) result {
 	lab := b.begin()
 	var a study.Recommendation
-	best := must(search.NewSelection(b.space, search.Effort{Large: true, Without: without}).Run(context.Background(), 0, &a))
+	var firstCost float64
+	sel := search.NewSelection(b.space, search.Effort{Large: true, Without: without})
+	sel.OnConfirmed = func(o *search.Outcome, _ *study.Confirmation) { firstCost = cmp.Or(firstCost, o.Cost()) }
+	best := must(sel.Run(context.Background(), 0, &a))
 	r := result{cost: math.Inf(1), calls: lab.Runner.Calls(), isRefuted: a.Confirmation != nil && a.Confirmation.Replaced != nil}
+	r.firstCost = firstCost
 	if best != nil && !a.Refuted() {
 		r.cost = best.Cost()
 	}

@@ -5,8 +5,12 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
@@ -18,4 +22,16 @@ func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
 			t.Errorf("%d trials of %d calls run at once, want %d", got, calls, want)
 		}
 	}
+}
+
+// The copies of a closed loop may take 128 MiB, which is half of what the trials have here.
+func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
+	r := NewRunner(8, nil)
+	r.memory.Bytes = 512 << 20
+	s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: 1e5}}}
+	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.weigh(s), 4)
+	traffic := assumed.Traffic{Input: 100, Output: 10, Draws: r.draws}
+	_, err := traffic.Load(&workload.Settings{Users: new(2)}, &metrics.Window{}, 1, false)
+	expect.NoError(t, err)
+	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.weigh(s), 2)
 }

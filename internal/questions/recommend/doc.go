@@ -17,7 +17,8 @@
 //	              ▼
 //	            explore: single pools, then cheaper splits      search.Search.Explore
 //	              ▼
-//	            confirm the leader on copies of the traffic     search/confirm.go
+//	            confirm the leader on copies of the traffic,    search/confirm.go
+//	            and name it as the answer so far
 //	              │ a small question,      │ a large question
 //	              ▼ or --thorough          │ (a brief answer)
 //	            explore dearer splits      │                    search/steps.go

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/token"
 )
 
 // How far drawn calls may be from the stated means.
@@ -30,6 +31,8 @@ type sample struct {
 	*Traffic
 	calls []call
 	tasks int // conversations
+	// system, if set, holds the whole blocks of the system prompt, which the prompts then do not repeat in memory.
+	system *token.Seq
 }
 
 // draw returns so many calls with the means of t. If the context is too short for an open spread, it lowers

@@ -109,6 +109,8 @@ func (t *Traffic) loop(calls int, seed uint64, hasUsers bool) (trace.Trace, erro
 	key.isLoop = true
 	key.hasUsers = hasUsers
 	return once(t.Draws, key, s.loopBytes(), func() (trace.Trace, error) {
+		blocks := s.SystemPrompt / s.blockSize()
+		s.system = (&source{sample: s}).blocks(blocks*s.blockSize(), blocks)
 		held, err := trace.InMemory(lazy)
 		if err != nil {
 			return nil, err
@@ -125,7 +127,7 @@ func (s *sample) loopBytes() float64 {
 	)
 	var added float64
 	for _, c := range s.calls {
-		added += float64(c.input - max(0, c.kept))
+		added += float64(int(c.input) - max(s.SystemPrompt, int(c.kept)))
 	}
 	return float64(nodeBytes*len(s.calls)) + blockIDBytes*added/float64(s.blockSize()) + transform.KeptRoundsBytes
 }

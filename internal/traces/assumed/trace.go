@@ -131,7 +131,7 @@ func (s *source) Next() (*trace.Task, error) {
 			node.Details = &trace.Details{Images: int32(s.Images), ImageTokens: int32(s.ImageTokens)}
 		}
 		if turn == 0 {
-			node.Input = s.blocks(int(c.input), s.SystemPrompt/s.blockSize())
+			node.Input = s.firstPrompt(int(c.input))
 		} else {
 			node.Keep = c.kept
 			node.Input = t.Nodes[turn-1].Input.Extend(int(c.kept), s.blocks(int(c.input-c.kept), 0))
@@ -153,6 +153,14 @@ func (s *source) pauseMs(c call) float64 {
 		return 0
 	}
 	return arrival.Micros(float64(c.pauseMs))
+}
+
+// firstPrompt returns the tokens with which a conversation begins.
+func (s *source) firstPrompt(tokens int) *token.Seq {
+	if shared := s.system.Len(); 0 < shared && shared < tokens {
+		return s.system.Extend(shared, s.blocks(tokens-shared, 0))
+	}
+	return s.blocks(tokens, s.SystemPrompt/s.blockSize())
 }
 
 // blocks returns so many tokens. They start with some blocks of the system prompt, and the rest is new.

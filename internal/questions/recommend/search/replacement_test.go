@@ -58,3 +58,26 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "the fleet to plan with holds on them too", slower.Counts, best.Counts)
 }
+
+// A decode instance takes 1 s for a call, and 0.99 arrive in a second. None misses the SLO, but only 0.98 are sustainable.
+func TestAPairThatFailsAtFullLoadGrowsThePoolThatWasFull(t *testing.T) {
+	for latency, want := range map[string]string{"prefill_ms: 10, decode_ms: 1000": "[1 1][1 2]", "prefill_ms: 1000, decode_ms: 10": "[1 1][2 1]"} {
+		sp := gridSpace(t, nil, 100, 1010, "latency={model: fixed, "+latency+"}", "sla.ttft_ms=60000", tunable.Sequences+"=1",
+			"engine.max_num_batched_tokens=8192", "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
+		sel := NewSelection(sp, Effort{Large: true})
+		selected(t, sel)
+		expect.Same(t, latency, triedBy(sel.stages[0]), want)
+	}
+}
+
+func TestOnlyABriefAnswerWithATightLimitSkipsTheFullLoadOfSideRows(t *testing.T) {
+	for _, c := range []struct {
+		ttftMs, copies int
+		isBrief, skips bool
+	}{{11_000, 20, true, true}, {12_000, 20, true, false}, {11_000, 19, true, false}, {11_000, 20, false, false}} {
+		sel := NewSelection(gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs)), Effort{})
+		sel.roughSides = c.isBrief
+		sel.stages = []*Search{sel.given.on(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
+		expect.Same(t, c, []bool{sel.Uses().Rivals.traffic.NoFullLoad, sel.Uses().Headroom.traffic.NoFullLoad}, []bool{c.skips, false})
+	}
+}

@@ -1,0 +1,66 @@
+package sweep
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/trial"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Each draw runs alone, and then twice on traffic that all draws keep together. Some loops repeat their calls.
+func TestSharedTrafficChangesNoRequest(t *testing.T) {
+	slow.Skip(t)
+	loads := [][]string{
+		{"arrival.users=120", "trace.pause_s=0.5"}, {"arrival.mode=concurrency", "arrival.concurrency=64"},
+		{"arrival.rate=20"}, {"arrival.process=burst", "limits.requests=200"},
+	}
+	contents := [][]string{
+		{"trace.cached=0.5"}, {"trace.shared_prefix=150"}, {"trace.shared_prefix=64", "trace.cached=0.6"},
+		{"trace.images=1", "trace.image_size=224x224", "trace.shared_prefix=40", "trace.cached=0.4"}, {"trace.spread=0", "trace.shared_prefix=288"},
+	}
+	routers := []string{"prefix_affinity", "cache_affinity", "kv_router", "cache_aware", "llm_d", "session_affinity"}
+	servers := [][]string{
+		{"engine.backend=sglang"}, {"engine.block_size=64"},
+		{"engine.num_gpu_blocks=900", "engine.max_model_len=4096", "cluster.cache.l1_ratio=2", "cluster.cache.storage.gib=8"},
+	}
+	draws := &assumed.Draws{}
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 20 {
+		set := slices.Concat(loads[i%len(loads)], contents[i%len(contents)], servers[r.IntN(len(servers))], []string{
+			"trace.input=300", "trace.output=8", "latency={gpu: h100-sxm, model_name: gemma-3-27b}", "cluster.num_instances=3",
+			"cluster.router.mode=" + routers[(i+i/len(routers))%len(routers)], fmt.Sprint("seed=", r.IntN(2)),
+			"metrics={warm_up: {seconds: 1}, window_s: 14}",
+		})
+		base, err := config.LoadBase(config.Sources{Set: set})
+		expect.NoError(t, err)
+		lab := &Lab{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
+		expect.NoError(t, lab.Open(base, nil))
+		p, err := lab.Point(base)
+		expect.NoError(t, err)
+		type request struct {
+			arrivalMs, endMs                float64
+			input, output, cached, instance int32
+			tiers                           metrics.Tiers
+		}
+		requests := func(d *assumed.Draws) (list []request) {
+			_, err := run.Rows(t.Context(), p.Plan, p.trace, run.Options{Workers: 1, Draws: d, Row: func(r *metrics.Row) {
+				list = append(list, request{r.ArrivalMs, max(0, r.EndMs), r.InputTokens, r.OutputTokens, r.CachedTokens, r.Instance, r.Tiers})
+			}})
+			expect.NoError(t, err)
+			return list
+		}
+		alone := requests(nil)
+		if len(alone) < 100 || !slices.Equal(requests(draws), alone) || !slices.Equal(requests(draws), alone) {
+			t.Errorf("%v: the %d requests differ", set, len(alone))
+		}
+	}
+}

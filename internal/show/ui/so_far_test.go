@@ -1,0 +1,28 @@
+package ui
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
+	so := soFar{letter: "a", known: "40 GPUs", least: 40}
+	for _, c := range []struct {
+		event string
+		gpus  float64
+		want  string
+	}{
+		{study.EventBest, 48, "the cheapest so far has 40 GPUs"},
+		{study.EventBest, 28, "has 28 GPUs, but is not yet confirmed"},
+		{study.EventAnswer, 32, "The confirmed answer has 32 GPUs"},
+		{study.EventBest, 24, "The confirmed answer has 32 GPUs"},
+		{study.EventAnswer, 24, "The confirmed answer has 24 GPUs"},
+	} {
+		var text strings.Builder
+		expect.NoError(t, so.after(study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}).Render(&text))
+		wantIn(t, text.String(), c.want)
+	}
+}
