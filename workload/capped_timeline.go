@@ -2,9 +2,11 @@ package workload
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -102,7 +104,12 @@ type cappedTimelines struct {
 	mostCalls int
 }
 
+// newCappedTimelines returns the timelines of a trace's tasks. The runs of a study may share them.
 func newCappedTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {
+	return transform.Once(t, fmt.Sprint("timelines ", capMs), func() (*cappedTimelines, error) { return readTimelines(t, capMs) })
+}
+
+func readTimelines(t trace.Trace, capMs float64) (*cappedTimelines, error) {
 	all := &cappedTimelines{}
 	return all, trace.Each(t, func(task *trace.Task) error {
 		if err := checkTask(task, 1); err != nil {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -111,18 +110,14 @@ func (t *Traffic) loop(calls int, seed uint64, hasUsers bool) (trace.Trace, erro
 	return once(t.Draws, key, s.loopBytes(), func() (trace.Trace, error) {
 		blocks := s.SystemPrompt / s.blockSize()
 		s.system = (&source{sample: s}).blocks(blocks*s.blockSize(), blocks)
-		held, err := trace.InMemory(lazy)
-		if err != nil {
-			return nil, err
-		}
-		return transform.Pooled(&tasks.Derived{Head: lazy.Header(), Counts: *lazy.Report(), Open: held.Tasks}), nil
+		return transform.Pooled(lazy), nil
 	})
 }
 
 // loopBytes returns the most memory that the trace of a closed loop takes.
 func (s *sample) loopBytes() float64 {
 	const (
-		nodeBytes    = 3 * 600 // in the trace, in its sessions and in their pool
+		nodeBytes    = 2 * 600 // in its sessions and in their pool
 		blockIDBytes = 8
 	)
 	var added float64

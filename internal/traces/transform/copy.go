@@ -100,11 +100,14 @@ func (p *Pool) Repeated(position int) *trace.Task {
 	if position >= len(p.repeated) {
 		return p.fresh(task, tasks.RoundMark, round)
 	}
-	kept := &p.repeated[position]
-	if kept.Load() == nil {
-		kept.Store(p.fresh(task, tasks.RoundMark, round))
+	own := *p.tasks[task]
+	if round > 1 {
+		kept := &p.repeated[position]
+		if kept.Load() == nil {
+			kept.Store(p.fresh(task, tasks.RoundMark, round))
+		}
+		own = *kept.Load()
 	}
-	own := *kept.Load()
 	own.Nodes = slices.Clone(own.Nodes)
 	return &own
 }
