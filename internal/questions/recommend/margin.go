@@ -59,7 +59,8 @@ func lowerLoad(ctx context.Context, uses search.Uses, best *search.Outcome, a *A
 	})
 }
 
-// raiseLoad bisects the users that the best fleet takes, up to twice as many. Only loads that were reached count.
+// raiseLoad gives the best fleet more users, until it fails or they have doubled. Only loads that were reached count.
+// A brief answer bisects. The runs of a small question are cheap, and short enough to pass a higher load by chance.
 func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
 	arrival, target := &best.Point.Plan.Arrival, &a.Target
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
@@ -69,8 +70,12 @@ func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *A
 		return nil, nil
 	}
 	a.addLoad(1, best.Trial)
+	find := s.StepLoad
+	if a.Search.Brief {
+		find = s.BisectLoad
+	}
 	var miss *study.Trial // at the lowest load that has not held
-	b, err := s.BisectLoad(best, func(percent float64) (sweep.Verdict, error) {
+	b, err := find(best, func(percent float64) (sweep.Verdict, error) {
 		t, err := s.Scaled(ctx, best.Base, percent/100)
 		if err != nil || !t.Meets(target) || !t.Reached() {
 			miss = t

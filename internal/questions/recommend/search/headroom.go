@@ -12,18 +12,28 @@ import (
 const HeadroomStep = 5
 
 // BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try judges a
-// load by [Search.Scaled], which idle cores begin for the loads that may follow.
+// load by [Search.Scaled]. By chance, the fleet may fail at a lower load that was skipped.
 func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
+	return s.narrowLoad(fleet, func(meets, fails float64) float64 { return nextLoad(meets, fails, fleet, HeadroomStep) }, try)
+}
+
+// StepLoad is [Search.BisectLoad] that skips no load, and so ends at the first that fails.
+func (s *Search) StepLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
+	return s.narrowLoad(fleet, func(meets, _ float64) float64 { return meets + HeadroomStep }, try)
+}
+
+// narrowLoad tries the loads that next proposes. Idle cores begin those that follow if a load fails and if it holds.
+func (s *Search) narrowLoad(fleet *Outcome, next func(meets, fails float64) float64, try func(float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
 	b := sweep.NewHeadroom(HeadroomStep)
-	b.Propose = func() float64 { return nextLoad(b.Meets, b.Fails, fleet, HeadroomStep) }
+	b.Propose = func() float64 { return next(b.Meets, b.Fails) }
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
-		var next []int
+		var likely []int
 		for _, open := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
-			if load := nextLoad(open[0], open[1], fleet, HeadroomStep); load > open[0] {
-				next = append(next, int(load))
+			if load := next(open[0], open[1]); open[0] < load && load < open[1] && load <= sweep.MostPercent {
+				likely = append(likely, int(load))
 			}
 		}
-		defer s.guessLoads(fleet.Base, next...)()
+		defer s.guessLoads(fleet.Base, likely...)()
 		return try(percent)
 	})
 }

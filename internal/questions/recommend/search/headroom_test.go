@@ -24,3 +24,12 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 		}
 	}
 }
+
+func TestStepsEndAtTheFirstLoadThatFails(t *testing.T) {
+	sel, small := smallBurst(t, 1)
+	b, err := sel.given.StepLoad(fared(small.WithCounts(1), 1), func(percent float64) (sweep.Verdict, error) {
+		return sweep.VerdictOf(percent != 135), nil
+	})
+	expect.NoError(t, err)
+	expect.Same(t, "headroom", b.Meets, 130.0)
+}
