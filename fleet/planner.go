@@ -56,7 +56,7 @@ func newPlanner(s Setup) (Policy, error) {
 }
 
 // FirstMs implements [Policy].
-func (p *dynamoPlanner) FirstMs() float64 { return 1000 * float64(p.LoadAdjustmentIntervalSeconds) }
+func (p *dynamoPlanner) FirstMs() float64 { return float64(1000 * p.LoadAdjustmentIntervalSeconds) }
 
 // Tick implements [Policy].
 func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {

@@ -85,7 +85,8 @@ var ownLine = regexp.MustCompile(strings.ReplaceAll(ownStart, "0", `\d`))
 
 // downloadedText is [record.text] for any names of the fields. It falls back on the longest that is a line of an engine.
 func (r record) downloadedText() (prefix, text string) {
-	if prefix, text = r.text(); text != "" {
+	prefix, text = r.text()
+	if text != "" {
 		return prefix, text
 	}
 	for _, cell := range slices.Sorted(maps.Values(r)) {
