@@ -15,9 +15,6 @@ import (
 // if the message has no choices, and then those members hold its tokens.
 func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 	a.From = r.From
-	if r.Failure != "" {
-		return statusFailure(r.Status, r.Failure)
-	}
 	if r.Counted {
 		if a.own == nil {
 			a.own = &usage.Tokens{}

@@ -13,7 +13,7 @@ type Reply struct {
 	PromptIDs, OutputIDs gjson.Result // lists
 	Experts              string       // base64 of int32, without a shape
 	Finish               string
-	// Failure is the message of a request that the server gave up, and Status its HTTP status.
+	// Failure and Status are the message and the HTTP status that come with an abort, if any; see [AbortMessage].
 	Failure string
 	Status  int
 

@@ -132,9 +132,8 @@ func sglangMetaInfo(meta gjson.Result, r *Reply) {
 		return
 	}
 	r.Finish = finish.Get("type").Str
-	if r.Finish == "abort" {
-		r.Failure, r.Status = cmp.Or(finish.Get("message").Str, "the server aborted the request"), cmp.Or(size(finish.Get("status_code")), 500)
-	}
+	r.Failure = finish.Get("message").Str
+	r.Status = size(finish.Get("status_code"))
 	seconds := func(name string) float64 { return number(meta.Get(name)) }
 	r.Timed, r.QueueMs = true, 1000*seconds("queue_time")
 	r.PrefillMs = 1000 * (seconds("prefill_finished_time") - seconds("forward_entry_time"))

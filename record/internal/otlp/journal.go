@@ -131,6 +131,10 @@ func (w *writer) call(s *Span) {
 		ms := min(c.StartMs+float64(first*1000), c.EndMs)
 		c.FirstMs = &ms
 	}
+	if a.Failure != "" && a.Finish != journal.Cancelled { // in a span, it is the client that cancels
+		c.Outcome = journal.Failed
+		c.Reason = a.Failure
+	}
 	if why := s.text("error.type"); s.Failed || why != "" {
 		c.Outcome, c.Reason = journal.Failed, cmp.Or(why, "status")
 	}

@@ -138,6 +138,10 @@ func (a *Reply) take(ms float64, read func()) {
 	a.content = false
 	a.untimed = false
 	read()
+	if abort := servers.AbortMessage(a.Finish); abort != "" {
+		a.Fail("error_in_answer", abort)
+	}
+
 	n := len(a.OutputIDs) - before
 	idsTellTime := !a.Ended && (!a.untimed || a.ChunkMs == nil)
 	if a.content || n > 0 && idsTellTime {
