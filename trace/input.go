@@ -8,6 +8,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
@@ -41,7 +42,7 @@ type head struct {
 func OpenInput(path string) (*Input, error) {
 	f, err := linefile.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, draft.NameUnfinished(path, err)
 	}
 	return &Input{file: f}, nil
 }

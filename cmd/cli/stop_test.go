@@ -73,6 +73,15 @@ func filesOf(dir, pattern string) map[string]string {
 	return files
 }
 
+// spareFiles returns the files of the trace out.unfinished, under the names that they have for the trace out.
+func spareFiles(dir string) map[string]string {
+	files := map[string]string{}
+	for path, text := range filesOf(dir, `^out\.unfinished($|\.)`) {
+		files[strings.Replace(path, ".unfinished", "", 1)] = text
+	}
+	return files
+}
+
 // eachIsWhole reports whether every file is its old or its new version, and no old one is gone.
 func eachIsWhole(now, old, fresh map[string]string) bool {
 	for path := range fresh {
@@ -166,6 +175,7 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 				_, missing := os.Stat(filepath.Join(dir, "out.unfinished"))
 				switch killed := h.signal == syscall.SIGKILL && err != nil; {
 				case isNew("out") && len(now) == len(fresh), killed && isNew("out.unfinished"):
+				case killed && now["out"] == "" && maps.Equal(spareFiles(dir), fresh):
 				case killed && c.name == "report" && eachIsWhole(now, old, fresh): // its two files cannot be renamed at once
 				case !maps.Equal(now, old) || err == nil:
 					t.Errorf("%+v: %v: neither result is whole\n%s", h, err, &said)
@@ -224,7 +234,7 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 		old := filesOf(dir, "^out$")
 		answered, code, said := stopServing(t, h, dir, "record", "--upstream", server)
 		now, kept := filesOf(dir, "^out$"), filesOf(dir, `^out(\.unfinished)?$`)
-		replaced := !maps.Equal(now, old)
+		replaced := len(now) > 0 && !maps.Equal(now, old) // a kill may leave only out.unfinished
 		if replaced && strings.Contains(now["out"], `"incomplete"`) || !replaced && code == succeeded {
 			t.Errorf("%+v: exit %d, replaced: %t\n%s", h, code, replaced, said)
 		}

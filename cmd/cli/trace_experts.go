@@ -12,10 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// withExperts wraps dst so that the input's expert ids are copied along with its tasks.
-func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, from []trace.File) (trace.Sink, error) {
+// withExperts wraps dst, which writes to path, so that the input's expert ids are copied along with its tasks.
+func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path string, from []trace.File) (trace.Sink, error) {
 	if f.routes != nil {
-		return f.routes.Along(dst, experts.Path(f.out))
+		return f.routes.Along(dst, experts.Path(path))
 	}
 	file, err := experts.Beside(from)
 	if err != nil {
@@ -28,7 +28,7 @@ func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, from []tra
 		remark(cmd.ErrOrStderr(), "the experts beside the trace stay behind: only a native trace file can keep expert ids")
 		return dst, file.Close()
 	}
-	both, err := experts.Along(dst, experts.Path(f.out), file)
+	both, err := experts.Along(dst, experts.Path(path), file)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())
 	}

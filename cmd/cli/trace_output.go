@@ -47,11 +47,9 @@ func (f *outputFlags) add(cmd *cobra.Command, format, formatDoc string) {
 }
 
 // create opens the output.
-func (f *outputFlags) create(stdout io.Writer, h trace.Header) (trace.Sink, error) {
+func (f *outputFlags) create(stdout io.Writer, path string, h trace.Header) (trace.Sink, error) {
 	format, ok := writers()[f.to]
-	switch _, err := os.Stat(f.out); {
-	case err == nil && f.out != "-" && !f.overwrite:
-		return nil, fmt.Errorf("%s: exists: want a new name, or --overwrite", f.out)
+	switch {
 	case !ok:
 		return nil, fmt.Errorf("--to: %s: want one of %s", f.to, strings.Join(sortedKeys(writers()), ", "))
 	case h.TextOnly && f.to != trace.Native && !strings.HasPrefix(f.to, "aiperf"):
@@ -59,7 +57,7 @@ func (f *outputFlags) create(stdout io.Writer, h trace.Header) (trace.Sink, erro
 	case f.out == "-":
 		return format.Write(stdout, h)
 	}
-	return format.Create(f.out, h)
+	return format.Create(path, h)
 }
 
 // write writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
@@ -97,25 +95,38 @@ func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trac
 	if f.strict {
 		stdout = &held
 	}
-	dst, err := f.create(stdout, t.Header())
-	if err != nil {
-		src.Close()
-		return err
-	}
-	lossy, _ := dst.(lossySink)
-	if lossy != nil && f.strict {
-		dst = strictSink{lossy, f.to}
-	}
-	dst, err = f.withExperts(cmd, dst, t.Report().Files)
-	if err != nil {
-		return fail(errors.Join(err, src.Close()))
-	}
-	count, err := trace.Save(dst, trace.Until(ctx, src))
-	if errors.Is(err, errStrict) {
-		return err
-	} else if err != nil {
+
+	var count int
+	var lossy lossySink
+	isSourceOpen := true
+	err := f.replaceWithCompanions(cmd, func(path string) error {
+		dst, err := f.create(stdout, path, t.Header())
+		if err != nil {
+			return err
+		}
+		lossy, _ = dst.(lossySink)
+		if lossy != nil && f.strict {
+			dst = strictSink{lossy, f.to}
+		}
+		dst, err = f.withExperts(cmd, dst, path, t.Report().Files)
+		if err != nil {
+			return fail(err)
+		}
+
+		isSourceOpen = false // Save closes it
+		count, err = trace.Save(dst, trace.Until(ctx, src))
+		if errors.Is(err, errStrict) {
+			return err
+		}
 		return fail(err)
+	})
+	if isSourceOpen {
+		src.Close()
 	}
+	if err != nil {
+		return err
+	}
+
 	f.report(cmd.ErrOrStderr(), count, lossy)
 	_, err = held.WriteTo(cmd.OutOrStdout())
 	return fail(err)

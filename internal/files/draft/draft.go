@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -120,31 +121,6 @@ type explained struct {
 func (e explained) Error() string { return e.text }
 func (e explained) Unwrap() error { return e.error }
 
-// Publish moves the main file to path, after its companions. These have the given suffixes; those
-// of an earlier file are removed if the set lacks them.
-func (s *Set) Publish(path string, suffixes ...string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.discarded {
-		return fs.ErrClosed
-	}
-	for _, suffix := range append(suffixes, "") {
-		if info, err := os.Stat(path + suffix); err == nil && info.IsDir() {
-			return &fs.PathError{Op: "replace", Path: path + suffix, Err: errors.New("is a folder")}
-		}
-	}
-	for _, suffix := range suffixes {
-		err := os.Rename(s.Path()+suffix, path+suffix)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = os.Remove(path + suffix)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return errors.Join(os.Rename(s.Path(), path), os.RemoveAll(s.dir))
-}
-
 // Unfinished returns the label of the nth result, from 1, that was not allowed to replace another.
 func Unfinished(n int) string {
 	if n == 1 {
@@ -156,12 +132,28 @@ func Unfinished(n int) string {
 // Beside returns a free path for a result that must not replace the file at path. It keeps the
 // extensions, which select the format: a.jsonl.zst gives a.unfinished.jsonl.zst.
 func Beside(path string) string {
+	_, free := unfinishedPaths(path)
+	return free
+}
+
+// NameUnfinished adds to the error for a missing file that a result lies [Beside] it, if one does.
+func NameUnfinished(path string, err error) error {
+	latest, _ := unfinishedPaths(path)
+	if latest == "" || !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("%w; a command that was to replace it left its result in %s", err, latest)
+}
+
+// unfinishedPaths returns the first free path beside a file, and the taken one before it, or "".
+func unfinishedPaths(path string) (latest, free string) {
 	stem := strings.TrimSuffix(strings.TrimSuffix(path, ".zst"), ".gz")
 	stem = strings.TrimSuffix(stem, filepath.Ext(stem))
 	for n := 1; ; n++ {
-		free := stem + "." + Unfinished(n) + path[len(stem):]
-		if _, err := os.Lstat(free); err != nil {
-			return free
+		free = stem + "." + Unfinished(n) + path[len(stem):]
+		if !exists(free) {
+			return latest, free
 		}
+		latest = free
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -80,19 +78,17 @@ func tokensOf(n *trace.Node) token.Key {
 // Along wraps dst so that writing a task also writes its experts to a new file at path. Closing the result
 // closes r. After an error, dst is aborted.
 func (r *Routes) Along(dst trace.Sink, path string) (trace.Sink, error) {
-	draft := filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path))
-	to, err := experts.Create(draft)
+	to, err := experts.Create(path)
 	if err != nil {
 		return nil, errors.Join(err, r.file.Close(), dst.Abort())
 	}
-	return &routedSink{dst, r, to, draft, path}, nil
+	return &routedSink{dst, r, to}, nil
 }
 
 type routedSink struct {
 	trace.Sink
-	from        *Routes
-	to          *experts.Writer
-	draft, path string
+	from *Routes
+	to   *experts.Writer
 }
 
 // Write stores the positions of each call that it does not inherit from the call that it extends.
@@ -122,15 +118,12 @@ func (s *routedSink) Write(t *trace.Task) error {
 	return s.Sink.Write(t)
 }
 
-// Close commits both files or neither.
+// Close completes the expert file, and then the trace.
 func (s *routedSink) Close() error {
 	if err := errors.Join(s.to.Close(), s.from.file.Close()); err != nil {
 		return errors.Join(err, s.Sink.Abort())
 	}
-	if err := s.Sink.Close(); err != nil {
-		return errors.Join(err, os.Remove(s.draft))
-	}
-	return os.Rename(s.draft, s.path)
+	return s.Sink.Close()
 }
 
 func (s *routedSink) Abort() error {
