@@ -43,6 +43,9 @@ func (s *Span) normalize() {
 	if kind == "" && describesRequest && s.text("gen_ai.usage.output_tokens") != "" {
 		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
 	}
+	if kind == "llm" && s.onlyFillsTemplate() {
+		kind = ""
+	}
 	s.setDefault("gen_ai.operation.name", operations[kind[strings.LastIndexByte(kind, '.')+1:]])
 	if s.text("openinference.span.kind") != "" {
 		s.setDefault("gen_ai.conversation.id", s.text("session.id"))
@@ -53,6 +56,21 @@ func (s *Span) normalize() {
 	}
 	s.setDefault("gen_ai.input.messages", cmp.Or(s.flattened("llm.input_messages.%d.message."), s.flattened("gen_ai.prompt.%d.")))
 	s.setDefault("gen_ai.output.messages", cmp.Or(s.flattened("llm.output_messages.%d.message."), s.flattened("gen_ai.completion.%d.")))
+}
+
+// onlyFillsTemplate reports whether a span has a prompt template, and says nothing else about a model's call.
+// OpenInference gives the kind LLM to Haystack's PromptBuilder (openinference-instrumentation-haystack, _wrappers.py).
+func (s *Span) onlyFillsTemplate() bool {
+	hasTemplate := false
+	for name := range s.attributes.All() {
+		switch {
+		case strings.HasPrefix(name, "llm.prompt_template."):
+			hasTemplate = true
+		case strings.HasPrefix(name, "llm."), strings.HasPrefix(name, "gen_ai.usage."), name == "gen_ai.request.model":
+			return false
+		}
+	}
+	return hasTemplate
 }
 
 // setDefault sets an attribute that the span lacks.
