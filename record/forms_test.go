@@ -160,3 +160,35 @@ func TestRecordingsWithoutTheFormsStillPlay(t *testing.T) {
 		}
 	}
 }
+
+func TestAReferenceToThePreviousAnswerRepeatsItsText(t *testing.T) {
+	const (
+		answer   = `{"type":"message","id":"msg_1","role":"assistant","content":[{"type":"output_text","text":"Take the ferry."}]}`
+		question = `{"role":"user","content":"How do I get there?"}`
+	)
+	response := func(promptTokens int) string {
+		return fmt.Sprintf(`{"status":"completed","output":[%s],"usage":{"input_tokens":%d,"output_tokens":101}}`, answer, promptTokens)
+	}
+
+	for _, sentBack := range []string{answer, `{"type":"item_reference","id":"msg_1"}`} {
+		s := start(t, script(response(600), response(720), response(840)))
+		var requests []string
+		for turn := range 3 {
+			body := `{"model":"m","input":[` + strings.Repeat(question+","+sentBack+",", turn) + question + "]}"
+			requests = append(requests, body)
+			s.post(responsesPath, body)
+		}
+		tasks, _, path := s.finish()
+
+		calls := callsOf(tasks)
+		expect.Equal(t, "kept tokens", []int32{calls[1].Keep, calls[2].Keep}, []int32{701, 821})
+
+		withCallLog := player(t, path)
+		expect.NoError(t, os.Remove(path+record.CallsSuffix))
+		for _, p := range []*record.Player{withCallLog, player(t, path)} {
+			for _, body := range requests {
+				expect.Same(t, body, statusOfPlay(p, responsesPath, body), http.StatusOK)
+			}
+		}
+	}
+}

@@ -17,6 +17,12 @@ type assistantTurn struct {
 	// rest is the digest of what else a request has of the response, except reasoning: the names of tools,
 	// references to stored items, server-side tools, compactions and media. It is the same in every process.
 	rest uint64
+
+	// references has the digests of the ids of the stored items that the request refers to. [StoredItems] counts those
+	// that are texts or tool calls, and supplies the signature of the response that they repeat.
+	references      []uint64
+	knownReferences int
+	storedSignature uint64
 }
 
 // note adds a value to the rest, if it is present.
@@ -76,6 +82,10 @@ func (s assistantTurn) digest(salt uint64) uint64 {
 // signature identifies a response without its conversation. It includes the arguments, because some
 // servers number tool calls from 0 in every response.
 func (s assistantTurn) signature(salt uint64) uint64 {
+	if s.storedSignature != 0 {
+		return s.storedSignature
+	}
+
 	s.text = Visible(s.text)
 	for _, args := range s.args {
 		s.text += Canonical(cmp.Or(args, "{}"))
@@ -102,15 +112,16 @@ var (
 	// reasoningFields hold reasoning in a chat message: vLLM's and DeepSeek's text, OpenRouter's and
 	// LiteLLM's blocks, and Gemini's signature.
 	reasoningFields = []string{"reasoning", "reasoning_content", "reasoning_details.0", "thinking_blocks.0", "tool_calls.0.extra_content"}
-	// reasoningKinds are the types of the blocks and items that hold reasoning, or may refer to it.
-	reasoningKinds = []string{"thinking", "redacted_thinking", "reasoning", "item_reference"}
+	// reasoningKinds are the types of the blocks and items that hold reasoning.
+	reasoningKinds = []string{"thinking", "redacted_thinking", "reasoning"}
 )
 
 // Stripped reports whether the request repeats its last answer without any reasoning.
 func (r *Request) Stripped() bool {
 	for _, m := range slices.Backward(r.Messages) {
 		if m.Role == Assistant {
-			return !hasReasoning(gjson.Parse(m.Raw))
+			mayReferToReasoning := len(m.assistant.references) > m.assistant.knownReferences
+			return !mayReferToReasoning && !hasReasoning(gjson.Parse(m.Raw))
 		}
 	}
 	return false

@@ -96,6 +96,7 @@ func (r *Request) items(input gjson.Result) {
 			return true
 		case isReference(item):
 			t.assistant.note(item.Get("id"))
+			t.assistant.references = append(t.assistant.references, itemID(item))
 		case item.Get("type").Str != "reasoning":
 			t.assistant.note(item)
 		}
@@ -141,13 +142,18 @@ func clientItem(item gjson.Result, by author, salt uint64) Message {
 func (a *Reply) item(index int64, item gjson.Result) {
 	switch kind, by := item.Get("type").Str, authorOf(item); {
 	case kind == "message":
-		a.addText(asText(textOf(item.Get("content"))))
+		text := textOf(item.Get("content"))
+		a.addText(asText(text))
+		a.outputItems = append(a.outputItems, outputItem{itemID(item), itemContent(text)})
 	case kind == "reasoning":
 		a.addReasoning(asText(textOf(reasoningParts(item))))
 		a.thought = true
 	case by == clientCall || by == serverCall:
 		name := asText(cmp.Or(item.Get("name").Str, strings.TrimSuffix(kind, "_call")))
 		a.tool(index, CallID(item), name, argumentsOf(item)).Server = by == serverCall
+		if by == clientCall {
+			a.outputItems = append(a.outputItems, outputItem{itemID(item), itemContent(CallID(item).Str)})
+		}
 	case by == toolResult: // the server has run that call
 		id := CallID(item).Str
 		for i := range a.Tools {

@@ -53,6 +53,8 @@ type Reply struct {
 	dialect   *dialect
 	report    usage.Report
 	size      int // bytes of tool calls and expert ids
+
+	outputItems []outputItem // those that a later request may refer to
 }
 
 // ToolCall is a tool call in a response. It was complete at Ms, after Output ids.

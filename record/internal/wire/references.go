@@ -1,0 +1,78 @@
+package wire
+
+import (
+	"strings"
+
+	"github.com/tidwall/gjson"
+	"github.com/zeebo/xxh3"
+)
+
+// StoredItems recognizes a response that a client of the Responses API sends back with an item_reference in place of
+// some or all of its items, as Vercel's AI SDK does. It holds only digests. Each key includes the conversation before
+// the response, so a server may use an id again. The zero value is empty.
+type StoredItems struct {
+	contentByID map[uint64]uint64
+	// The content of a response is the sum of that of its items, whether they come whole or as references.
+	responseByContent map[uint64]storedResponse
+}
+
+// storedResponse has the digest and the signature of an [assistantTurn].
+type storedResponse struct{ digest, signature uint64 }
+
+// outputItem has the digests of a text or a client's tool call in a response.
+type outputItem struct{ id, content uint64 }
+
+// itemContent returns the digest of a text, or of the id of a tool call. It is 0 for a blank one.
+func itemContent(text string) uint64 {
+	text = strings.TrimSpace(text)
+	if text == "" {
+		return 0
+	}
+	return xxh3.HashString(text)
+}
+
+func itemID(item gjson.Result) uint64 { return xxh3.HashString(item.Get("id").Str) }
+
+// Add stores the items of the response to a request, which must have been linked.
+func (s *StoredItems) Add(r *Request, a *Reply) {
+	if len(a.outputItems) == 0 || len(r.Chain) == 0 {
+		return
+	}
+	if s.contentByID == nil {
+		s.contentByID = map[uint64]uint64{}
+		s.responseByContent = map[uint64]storedResponse{}
+	}
+
+	conversation := r.Chain[len(r.Chain)-1]
+	var content uint64
+	for _, item := range a.outputItems {
+		s.contentByID[link(conversation, item.id, 0)] = item.content
+		content += item.content
+	}
+	s.responseByContent[link(conversation, content, 0)] = storedResponse{a.assistant().digest(r.salt), r.Answer(a)}
+}
+
+// resolve gives a message the digests of the response to a conversation, if its references complete that response.
+func (s *StoredItems) resolve(conversation uint64, m *Message) {
+	turn := &m.assistant
+	if s == nil || len(turn.references) == 0 {
+		return
+	}
+
+	content := itemContent(turn.text)
+	for _, callID := range turn.ids {
+		content += itemContent(callID)
+	}
+	turn.knownReferences = 0
+	for _, id := range turn.references {
+		if referenced, ok := s.contentByID[link(conversation, id, 0)]; ok {
+			content += referenced
+			turn.knownReferences++
+		}
+	}
+
+	if response, ok := s.responseByContent[link(conversation, content, 0)]; ok {
+		m.digest = response.digest
+		turn.storedSignature = response.signature
+	}
+}
