@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/routing"
@@ -57,8 +58,8 @@ func newTargets(about []*probe.Capabilities, s routing.Settings, p routing.Place
 // place asks the router about a call. Only a [routing.Scheduler] may hold it.
 func (t *targets) place(f *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
 	n := f.n
-	t.prompt, t.keys = n.Input, nil
-	r := &routing.Request{Row: f.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(f.Task, n), Prompt: n.Input, Rank: -1,
+	t.prompt, t.keys = tasks.SaltedPrompt(n), nil
+	r := &routing.Request{Row: f.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(f.Task, n), Prompt: t.prompt, Rank: -1,
 		Priority: n.Priority, Class: n.Class(), Task: f.Task.ID, LastOfTask: f.Last}
 	if n.Details != nil {
 		r.StrictPriority = int32(min(n.Details.StrictPriority, math.MaxInt32))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/keepalive"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
@@ -29,6 +30,7 @@ type Recorder struct {
 	journal    *journal.Writer
 	began      time.Time
 	salt       uint64 // for digests; never written to disk
+	cacheSalts tasks.SaltAliases
 	seq        atomic.Int64
 	ctx        context.Context // for the recorder's own requests to the server
 	stop       context.CancelFunc

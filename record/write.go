@@ -148,7 +148,7 @@ func (c *call) addRequest(e *journal.Call, q *wire.Request) {
 	e.SamplingVersion = wire.SamplingVersion
 	e.Sampling, e.Other = q.Sampling, q.Other
 	if c.r.opts.Redact {
-		e.Sampling, e.Other = wire.RedactSampling(q.Sampling), nil
+		e.Sampling, e.Other = wire.RedactSampling(q.Sampling, &c.r.cacheSalts), nil
 	}
 }
 

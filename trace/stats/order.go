@@ -67,6 +67,7 @@ func (c *collector) promptsBefore(ms float64) {
 }
 
 func (c *collector) prompt(t *trace.Task, n *trace.Node, words []uint64) {
+	words = tasks.SaltedBlocks(n, words)
 	reused := c.sharing.prompt(words, int(n.InputTokens), token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
 	if c.agents != nil {
 		c.agents.tokens(n, max(n.Keep, int32(reused)))

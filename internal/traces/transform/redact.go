@@ -35,10 +35,11 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	var cacheSalts tasks.SaltAliases
 	return tasks.Map(trace.Redact(src), func(task *trace.Task) bool {
 		for i := range task.Nodes {
 			if d := task.Nodes[i].Details; d != nil {
-				d.Sampling = numericSettings(d.Sampling, salt == "")
+				d.Sampling = numericSettings(d.Sampling, salt == "", &cacheSalts)
 				if salt != "" {
 					d.Experts = nil
 				}
@@ -54,11 +55,13 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 var onlyIDs = regexp.MustCompile(`^(\[[\d\s,]*\]|\{(\s*"\d+"\s*:[-\d.\s]+,?)*\})$`)
 
 // numericSettings keeps the numbers and booleans of a sampling object, and with ids also its lists and
-// maps of token ids.
-func numericSettings(sampling json.RawMessage, ids bool) json.RawMessage {
+// maps of token ids. A cache salt is replaced by its alias.
+func numericSettings(sampling json.RawMessage, ids bool, cacheSalts *tasks.SaltAliases) json.RawMessage {
 	var kept []string
 	for key, v := range gjson.ParseBytes(sampling).ForEach {
-		if key.Type == gjson.String && (v.Type == gjson.Number || v.IsBool() || ids && onlyIDs.MatchString(v.Raw)) {
+		if key.Str == tasks.SaltField && v.Str != "" {
+			kept = append(kept, key.Raw+":"+cacheSalts.JSON(v.Str))
+		} else if key.Type == gjson.String && (v.Type == gjson.Number || v.IsBool() || ids && onlyIDs.MatchString(v.Raw)) {
 			kept = append(kept, key.Raw+":"+v.Raw)
 		}
 	}

@@ -24,7 +24,8 @@ func NewReuse(h trace.Header) *Reuse {
 
 // Add counts the prompts of a task.
 func (r *Reuse) Add(t *trace.Task) {
-	for _, words := range r.cut.Of(t) {
+	for i, words := range r.cut.Of(t) {
+		words = tasks.SaltedBlocks(&t.Nodes[i], words)
 		r.blocks += len(words)
 		r.hits += r.trie.Add(words, struct{}{}, func(int, *struct{}) {})
 	}

@@ -235,9 +235,9 @@ func TestReuseIsTheShareOfBlocksThatAnEarlierPromptHad(t *testing.T) {
 
 func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 	const sampling = `{"a":1,"stop":["x"],"b":true,"ids":[1, 2],"bias":{"5":-1.5},"user":"me"}`
-	expect.Same(t, "with ids", string(numericSettings([]byte(sampling), true)), `{"a":1,"b":true,"ids":[1, 2],"bias":{"5":-1.5}}`)
-	expect.Same(t, "without", string(numericSettings([]byte(sampling), false)), `{"a":1,"b":true}`)
-	expect.Same(t, "only text", numericSettings([]byte(`{"user":"me"}`), true) == nil, true)
+	expect.Same(t, "with ids", string(numericSettings([]byte(sampling), true, nil)), `{"a":1,"b":true,"ids":[1, 2],"bias":{"5":-1.5}}`)
+	expect.Same(t, "without", string(numericSettings([]byte(sampling), false, nil)), `{"a":1,"b":true}`)
+	expect.Same(t, "only text", numericSettings([]byte(`{"user":"me"}`), true, nil) == nil, true)
 	n := &trace.Node{ID: "b", Session: "s", Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)}}
 	rename(n, func(name string) string { return "x:" + name })
 	expect.Same(t, "renamed", n.ID+n.Session+string(n.Details.Messages), `x:bx:s{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)

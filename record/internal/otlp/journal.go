@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -81,6 +82,8 @@ type writer struct {
 	talks    *talk.Book
 	begun    map[string]bool // sessions of sub-agents
 	inside   map[*Span]bool  // tool runs in which models are called
+
+	cacheSalts tasks.SaltAliases
 }
 
 // ms converts a Unix time in ns to ms since the start.
@@ -139,7 +142,7 @@ func (w *writer) call(s *Span) {
 		c.Outcome, c.Reason = journal.Failed, cmp.Or(why, "status")
 	}
 	if w.redacted {
-		c.Sampling = wire.RedactSampling(q.Sampling)
+		c.Sampling = wire.RedactSampling(q.Sampling, &w.cacheSalts)
 	}
 	c.Talk = w.talks.Entry(q, a)
 	if c.Talk != nil {

@@ -121,8 +121,8 @@ func spanID(name string) (id pcommon.SpanID) {
 	return id
 }
 
-// tasks converts the spans and formats the resulting tasks.
-func tasks(s *story, t *testing.T, td *datadriven.TestData) string {
+// tasksOf converts the spans and formats the resulting tasks.
+func tasksOf(s *story, t *testing.T, td *datadriven.TestData) string {
 	text, err := (&ptrace.JSONMarshaler{}).MarshalTraces(s.traces)
 	if err != nil {
 		td.Fatalf(t, "%v", err)
@@ -141,7 +141,7 @@ func tasks(s *story, t *testing.T, td *datadriven.TestData) string {
 }
 
 func TestSpans(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", scenario.Language[*story]{"spans": parseSpans, "records": records, "loose": loose, "tasks": tasks},
+	scenario.Play(t, "testdata/*.txt", scenario.Language[*story]{"spans": parseSpans, "records": records, "loose": loose, "tasks": tasksOf},
 		func() *story { return &story{traces: ptrace.NewTraces(), logs: plog.NewLogs()} })
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
 // samplingFields lists the sampling and stop parameters of all APIs.
@@ -87,14 +89,17 @@ func closed(b *bytes.Buffer) json.RawMessage {
 	return b.Bytes()
 }
 
-// RedactSampling keeps numbers and booleans, and replaces all other values with "redacted".
-func RedactSampling(s json.RawMessage) json.RawMessage {
+// RedactSampling keeps numbers and booleans. It replaces a cache salt with its alias, and all other values with
+// "redacted".
+func RedactSampling(s json.RawMessage, cacheSalts *tasks.SaltAliases) json.RawMessage {
 	var b bytes.Buffer
 	gjson.ParseBytes(s).ForEach(func(key, v gjson.Result) bool {
 		b.WriteByte(separator(&b))
 		b.WriteString(key.Raw + ":")
-		switch v.Type {
-		case gjson.Number, gjson.True, gjson.False:
+		switch {
+		case key.Str == tasks.SaltField && v.Str != "":
+			b.WriteString(cacheSalts.JSON(v.Str))
+		case v.Type == gjson.Number, v.IsBool():
 			b.WriteString(v.Raw)
 		default:
 			b.WriteString(`"redacted"`)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
 // A request's chain contains the digest of the previous request plus its response, for every API,
@@ -143,7 +145,7 @@ func FuzzRequestAndAnswer(f *testing.F) {
 			}
 			r.After(event)
 			TokenizePrompt(api, []byte(request), true)
-			RedactSampling(r.Sampling)
+			RedactSampling(r.Sampling, new(tasks.SaltAliases))
 		}
 	})
 }
