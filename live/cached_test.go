@@ -58,7 +58,7 @@ func TestReuseIsComparedOverTheSameCalls(t *testing.T) {
 	var table strings.Builder
 	expect.NoError(t, metrics.WriteTable(&table, replayCached(t, 0, `"end_ms":1000`, `"end_ms":1000,"cached_tokens":17`).Summary))
 	// 16 of 59 tokens in all; 17 and 16 of 34 in a/1.
-	expect.Says(t, "one call", table.String(), "27.12 % of input tokens; 50*in the recording and*47.06 % here")
+	expect.Says(t, "one call", table.String(), "27.1 % of input tokens; 50*in the recording and*47.1 % here")
 	if s := replayCached(t, 0, `"end_ms"`, `"cached_tokens":1,"end_ms"`).Summary; s.RecordedReuse == nil || s.ReplayedReuse != nil {
 		t.Errorf("all calls: recorded %v, replayed %v", s.RecordedReuse, s.ReplayedReuse)
 	}

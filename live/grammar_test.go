@@ -103,7 +103,7 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 		{tokens: "auto", vocabularyType: 2, output: []uint32{'a'}, want: "% in the recording"},
 		{tokens: "exact", vocabularyType: 4, output: []uint32{'a'}, want: "neither a BPE nor a SentencePiece"},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{2, 'a'}, grammars: 1, want: "invocation a: unsupported"},
-		{tokens: "exact", vocabularyType: 1, output: []uint32{'_', 'a', 2}, grammars: 4, want: "6 forced and 4 verified of 6 planned; calls: 2 faithful"},
+		{tokens: "exact", vocabularyType: 1, output: []uint32{'_', 'a', 2}, grammars: 4, want: "2 faithful, 0 unfaithful, 0 failed of 2\ntokens        6 forced and 4 verified of 6 planned"},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{'_', 'x'}, grammars: 4, want: "output token 1: expected 120, got 121"},
 	} {
 		server := &llama{vocabularyType: c.vocabularyType}
@@ -128,7 +128,7 @@ func TestACallWithoutIDsLeavesTheOthersTheirGrammar(t *testing.T) {
 	unknown := trace.Node{ID: "b", Extends: -1, Input: known.Input, InputTokens: 2, OutputTokens: 3, After: []trace.Edge{{From: 0}}}
 	server := &llama{vocabularyType: 2}
 	expect.Says(t, "the refusal", server.replayCalls(t, "exact", live.Auto, known, unknown), "--tokens auto --force native")
-	expect.Says(t, "its remedy", server.replayCalls(t, "auto", "native", known, unknown), "2 forced and 2 verified of 5 planned; calls: 2 faithful")
+	expect.Says(t, "its remedy", server.replayCalls(t, "auto", "native", known, unknown), "2 matched in length*2 forced and 2 verified of 5 planned")
 }
 
 func TestAModelThatLoadsOnDemandGetsItsGrammar(t *testing.T) {

@@ -237,7 +237,7 @@ func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
 // checkOutcomeCounts checks that the printed outcome counts add up to the total.
 func checkOutcomeCounts(t *testing.T, text string) {
 	t.Helper()
-	for _, line := range regexp.MustCompile(`calls: (.*) of (\d+)`).FindAllStringSubmatch(text, -1) {
+	for _, line := range regexp.MustCompile(`calls (\d+ .*?) of (\d+)`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
 		sum := 0
 		for _, end := range strings.Split(line[1], ", ") {
 			n, _ := strconv.Atoi(strings.Fields(end)[0])

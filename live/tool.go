@@ -96,8 +96,10 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 }
 
 // String returns the summary line for tools.
-func (r *ToolRuns) String() string {
-	line := fmt.Sprintf("tools: %d run", r.Run)
+func (r *ToolRuns) String() string { return "tools: " + r.describeCounts() }
+
+func (r *ToolRuns) describeCounts() string {
+	line := fmt.Sprintf("%d run", r.Run)
 	if r.Unfinished > 0 {
 		line += fmt.Sprintf(", %d of them unfinished", r.Unfinished)
 	}

@@ -59,7 +59,7 @@ func engineFacts(s *Summary) (facts [][2]string) {
 		facts = append(facts, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", figure(s.AcceptanceLength), origin)})
 	}
 	if w := s.RankWait; w != nil {
-		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", figure(w.Ms/1000), figure(100*w.Share))
+		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", figure(w.Ms/1000), percentage(w.Share))
 		if w.InStepRate > 0 {
 			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s", figure(w.InStepRate))
 		}

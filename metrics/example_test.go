@@ -60,5 +60,5 @@ func ExampleTally() {
 	//
 	// requests      2 in the trace, 2 offered: 2 completed
 	// throughput    50.00 requests/s, 5000 input and 150.0 output tok/s, over 0.040 s
-	// prefix cache  hit rate 0.000 % of input tokens
+	// prefix cache  hit rate 0.0 % of input tokens
 }

@@ -86,7 +86,7 @@ func TestThePartsOfTTFTFollowAHandOff(t *testing.T) {
 	in := s.PerInstance[1]
 	expect.Same(t, "prefill instance", fmt.Sprint(in.Completed, in.InputTokens, in.MeanTTFTMs, in.BusyShare), "2 16 127 0.4")
 	expect.Same(t, "bucket", fmt.Sprint(s.PerBucket[0].Preemptions, s.PerBucket[0].Utilisation), "3 0.42")
-	expect.Same(t, "table", strings.Fields(poolTable(s, 80)[2]), "[decode 1 2 75.00 % 32.00 ms 2.000]")
+	expect.Same(t, "table", strings.Fields(poolTable(s, 80)[2]), "[decode 1 2 75.0 % 32.00 ms 2.000]")
 }
 
 func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
@@ -94,7 +94,7 @@ func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
 	r.Bursts = &Bursts{Verifications: 4, Drafted: 12, Accepted: 6}
 	s := summaryOf(t, Setup{}, []Use{{Ranks: 4, BusyMs: 2000, RankWaitMs: 2000}, {Instance: 1, Ranks: 1, BusyMs: 999}}, r, r)
 	expect.Same(t, "facts", listed(engineFacts(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
-		"DP ranks: waited 2.000 s for the slowest one, 25.00 % of their time in steps|")
+		"DP ranks: waited 2.000 s for the slowest one, 25.0 % of their time in steps|")
 	for code, want := range map[string]string{"assumed_acceptance": "is assumed", "acceptance_missing": "is assumed where none was recorded"} {
 		s.Findings = Findings{{Code: code}}
 		expect.Same(t, code, engineFacts(s)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)

@@ -153,7 +153,7 @@ func poolTable(s *Summary, width int) []string {
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		t.Add(name, p.Instances, p.Requests, figure(100*p.BusyShare)+" %", figure(p.Queue.P99)+" ms", figure(p.GPUHours))
+		t.Add(name, p.Instances, p.Requests, percentage(p.BusyShare)+" %", figure(p.Queue.P99)+" ms", figure(p.GPUHours))
 	}
 	return t.Lines(width)
 }

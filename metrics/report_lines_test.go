@@ -116,7 +116,7 @@ func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
 	expect.Says(t, "nothing loaded", tierLine([]BucketSummary{{L0Blocks: 4, MissBlocks: 2}}, false, false), "")
 	expect.Says(t, "an idle tier", tierLine([]BucketSummary{{L0Blocks: 2, MissBlocks: 2}}, true, false), "50 % of the prompt blocks were computed")
 	expect.Says(t, "only stale blocks", tierLine([]BucketSummary{{MissBlocks: 2, RemoteStaleBlocks: 1}}, false, false), "1 were evicted")
-	expect.Same(t, "shares", strings.Fields(view{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketShares(80)[1]), "[a 20.00 40.00 10.00 30.00 25.00 75.00]")
+	expect.Same(t, "shares", strings.Fields(view{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketShares(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
 
 	one.Storage = &StorageSummary{Stores: 1, GiB: 8, UsedGiB: 2, WrittenGiB: 1, ReadGiB: 3}
 	const msPerGiB = float64(1<<30) / 1e6 // at 1 GB/s
@@ -176,7 +176,7 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		}
 	}
 	s := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
-	expect.Says(t, "reuse", listed(view{Summary: s}.facts()), "25.00 % of input tokens, 50.00 % with admissions")
+	expect.Says(t, "reuse", listed(view{Summary: s}.facts()), "25.0 % of input tokens, 50.0 % with admissions")
 	expect.Says(t, "window", listed(view{Summary: s}.setup()), "from 2.000 to 5.000 s")
 }
 

@@ -44,9 +44,9 @@ func (v view) bucketShares(width int) []string {
 		b := &buckets[i]
 		all, row := b.blocks(), []any{b.Name}
 		for _, source := range shownTiers(buckets) {
-			row = append(row, figure(100*ratio(*b.from(source), all)))
+			row = append(row, percentage(ratio(*b.from(source), all)))
 		}
-		t.Add(append(row, figure(100*ratio(b.MissBlocks, all)), figure(100*b.LengthMatchRate), figure(100*b.Utilisation))...)
+		t.Add(append(row, percentage(ratio(b.MissBlocks, all)), percentage(b.LengthMatchRate), percentage(b.Utilisation))...)
 	}
 	return t.Lines(width)
 }

@@ -131,7 +131,7 @@ func (s *stage) replay(target, flags string, patterns ...string) {
 	run := exec.Command(s.program(), append([]string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}, strings.Fields(flags)...)...)
 	run.Env = append(os.Environ(), "REPRISE_API_KEY="+s.key)
 	text, err := run.CombinedOutput()
-	for _, pattern := range append(patterns, "10 faithful") {
+	for _, pattern := range append(patterns, "10 (faithful|matched in length)") {
 		pattern, absent := strings.CutPrefix(pattern, "!")
 		if err != nil || regexp.MustCompile(pattern).Match(text) == absent {
 			s.Errorf("replay %s: %v; %s is there: %v\n%s", flags, err, pattern, absent, text)
@@ -214,7 +214,7 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 	worker := s.sglang()
 	smg := s.gateway("smg", []string{worker})
 	s.replay(smg, "--worker "+worker, allVerified, "!length_disclosed")
-	s.replay(s.gateway("sglang_router", []string{worker}), "", `output lengths \(length\)`, "salt_unsupported", "length_disclosed")
+	s.replay(s.gateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
 	for _, r := range []*record.Result{s.record(smg, "tiny", false), s.record(smg, "tiny", true), s.record(s.liteLLM(worker), "openai", false)} {
 		if r.WithIDs != 1 || r.Experts != 1 {
 			t.Errorf("%+v", r)
@@ -239,7 +239,7 @@ func (s *stage) liteLLM(worker string) string {
 func TestLiteLLMAsAGateway(t *testing.T) {
 	s := newStage(t)
 	proxy := s.liteLLM(s.worker())
-	s.replay(proxy, "--model openai", `output lengths \(length\)`)
+	s.replay(proxy, "--model openai", "10 matched in length")
 	s.replay(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
 	for model, stream := range map[string]bool{"hosted_vllm": false, "openai": true} {
 		if r := s.record(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {

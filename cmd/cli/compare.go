@@ -195,11 +195,11 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return f.compare(cmd, paths, o)
+	return f.compare(cmd, paths, o, reports.Compared.Tables)
 }
 
-// compare compares two sides and prints the result.
-func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.Options) error {
+// compare compares two sides and prints the result, with layOut if it is text.
+func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.Options, layOut func(c reports.Compared, all bool) []page.Table) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
 	logs := logruns.Set{Tool: tool()}
 	defer logs.Close()
@@ -238,7 +238,7 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 			*compare.Result
 			Others []*compare.Result `json:"others,omitempty"`
 		}{results[0], results[1:]}
-		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, compared.Tables(f.all)...)
+		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, layOut(compared, f.all)...)
 	}
 	return cmp.Or(fail(err), f.gateError(results))
 }

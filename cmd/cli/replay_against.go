@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
+	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/setting"
@@ -57,8 +59,8 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	return nil
 }
 
-// runAgainst runs both sides. done ends the progress bar.
-func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, o live.Options, abort *aborter, done func()) (err error) {
+// runAgainst runs both sides.
+func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, o live.Options, abort *aborter, bar *liveProgress) (err error) {
 	dir, cleanUp := f.out, func() error { return nil }
 	abort.left = "interrupted: the same command with --resume keeps the complete repetitions"
 	if dir == "" { // the comparison reads run folders
@@ -74,13 +76,9 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 		return err
 	}
 	abort.running.Store(true)
-	f.announce(cmd, d.sides[0])
-	f.announce(cmd, d.sides[1])
-	if !f.quiet {
-		remark(cmd.ErrOrStderr(), d.sides.Agreement())
-	}
+	f.announce(cmd, bar, d.sides...)
 	results, err := live.Interleave(ctx, d.sides[0], d.sides[1])
-	done()
+	bar.stop()
 	err = fail(err)
 	if err == nil {
 		err = d.conclude(results)
@@ -127,7 +125,7 @@ func (d *againstRun) conclude(results [2]*live.Result) error {
 		d.dirs[i] = cmp.Or(r.Beside, d.dirs[i])
 	}
 	if d.out != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
-		remark(stderr, fmt.Sprintf("files of the runs: %s (compare them again: reprise compare %[1]s)", d.out))
+		remark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.out))
 	}
 	if results[0].Interrupted {
 		remark(stderr, "interrupted: the runs were not compared")
@@ -139,7 +137,11 @@ func (d *againstRun) conclude(results [2]*live.Result) error {
 	}
 	d.comparison.json = d.json
 	d.comparison.all = d.verbose
-	compared := d.comparison.compare(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, o)
+	o.SameWorkload = true
+	layOut := func(c reports.Compared, all bool) []page.Table {
+		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), all)
+	}
+	compared := d.comparison.compare(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, o, layOut)
 	if _, coded := errors.AsType[*failure](compared); !coded {
 		compared = fail(compared)
 	}
@@ -149,4 +151,14 @@ func (d *againstRun) conclude(results [2]*live.Result) error {
 		held = cmp.Or(held, d.failOn.check(one.Summary))
 	}
 	return errors.Join(d.verdict(both), held, compared) // the first sets the exit status
+}
+
+// addressOf names the servers of a side as its files do.
+func addressOf(side *live.Result) string {
+	targets := side.Repetitions[0].Info.Live.Targets
+	address := human.HideKeys(targets[0].URL)
+	if len(targets) > 1 {
+		address += fmt.Sprintf(" (with %d more)", len(targets)-1)
+	}
+	return address
 }

@@ -80,7 +80,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
 		}
 		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), refused, "repetition-2 was interrupted")
-		wantExit(t, exec.Command("reprise", append(args, "--resume")...), succeeded, "variation over 3 repetitions of 60 tasks")
+		wantExit(t, exec.Command("reprise", append(args, "--resume")...), succeeded, "variation +over 3 repetitions of 60 tasks")
 	}
 }
 

@@ -9,12 +9,15 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // liveProgress is the progress bar of a replay.
 type liveProgress struct {
 	progress
 	last atomic.Pointer[live.Progress]
+
+	warningLines []mpb.BarFiller
 }
 
 func newLiveProgress(w io.Writer, quiet bool) *liveProgress {
@@ -29,11 +32,22 @@ func (p *liveProgress) update(now live.Progress) {
 	if p.bar == nil {
 		p.bar = p.container.AddBar(int64(now.Calls),
 			mpb.BarRemoveOnComplete(),
+			mpb.BarBtmExtender(p.warningLines...),
 			mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return p.last.Load().Title() })),
 			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return progressLine(p.last.Load()) })))
 	}
 	p.bar.SetTotal(int64(now.Calls), false)
 	p.bar.SetCurrent(int64(now.Ended))
+}
+
+// showWarnings puts warnings below the bar, with which they vanish. Call it before the first update.
+func (p *liveProgress) showWarnings(warnings metrics.Findings, width int) {
+	for _, line := range warnings.Wrap(width) {
+		p.warningLines = append(p.warningLines, mpb.BarFillerFunc(func(w io.Writer, _ decor.Statistics) error {
+			_, err := fmt.Fprintln(w, line)
+			return err
+		}))
+	}
 }
 
 // progressLine formats the progress as one line. Failures come first, because a narrow terminal cuts

@@ -99,7 +99,7 @@ func (s server) walksTheGuide(t *testing.T) {
 	script += "reprise replay agents.jsonl.zst --target http://localhost:8000\n! reprise fit --target http://localhost:8000"
 	said := run(t, t.TempDir(), strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t)).Replace(script))
 	said = strings.Join(strings.Fields(said), " ")
-	for text, want := range map[string]int{"(12 with token ids)": 1, "240 forced and 240 verified": 5, "--tokens exact": 1,
+	for text, want := range map[string]int{"(12 with token ids)": 1, "1200 forced and 1200 verified": 1, "--tokens exact": 1,
 		"llama.cpp, which is not simulated": 1, "--return-token-ids": 0, "metrics_partial": 0} {
 		if got := strings.Count(said, text); got != want {
 			t.Errorf("%q %d times, want %d:\n%s", text, got, want, said)

@@ -36,6 +36,8 @@ type Options struct {
 	By       Grouping
 	// Percentile is that of the latencies that get a verdict without Primary; default p90.
 	Percentile string
+	// SameWorkload is set by a caller that has itself given both sides one workload.
+	SameWorkload bool
 }
 
 // seed makes draws repeatable: the same runs give the same result.
@@ -104,6 +106,7 @@ func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
 	c.findTwins()
 	obstacle := c.pairRuns()
 	c.all = slices.Concat(c.sides[:]...)
+	c.IsTimedLoop = o.SameWorkload && !slices.ContainsFunc(c.all, func(r *run) bool { return !r.Timed() })
 	c.excuseTimeLimit()
 	c.Base = describe(base, new)
 	c.New = describe(new, base)

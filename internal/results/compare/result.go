@@ -103,6 +103,8 @@ type Result struct {
 	assumesLink  bool // their ratios depend on an assumed PCIe link
 	// MainAssumption stands for a long Assumption on a screen; "" if that is short.
 	MainAssumption string `json:"-"`
+	// IsTimedLoop is set if all runs kept the same closed loop going for a fixed time, so that their counts are results.
+	IsTimedLoop bool `json:"-"`
 	// Interrupted names the repetitions that were left out.
 	Interrupted []string `json:"-"`
 }

@@ -70,3 +70,19 @@ func TestGatesJudgeTheServerAndNotTheTimeLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestAFasterServerDoesTheSameWorkInATimedClosedLoop(t *testing.T) {
+	const timed = "arrival.profile={duration_s: 2}"
+	base := twoClients(t, -1, timed)
+
+	for change, isSameWork := range map[string]bool{
+		"latency.decode_ms=5":     true,
+		"engine.max_model_len=12": false, // it cannot serve the requests in full
+		"arrival.profile=null":    false,
+	} {
+		r, err := compare.Runs(base, twoClients(t, -1, timed, change), compare.Options{SameWorkload: true})
+		expect.NoError(t, err)
+		expect.Equal(t, change+": equal numbers of requests", r.Base.Completed == r.New.Completed, false)
+		expect.Equal(t, change, r.SameWork, isSameWork)
+	}
+}

@@ -92,6 +92,9 @@ func (c *comparison) work(r *run) ([]fact, error) {
 	if hits := r.trace().RecordedHitRatio; hits != nil && !logs && !c.shared.requests {
 		facts = append(facts, fact{"recorded cache hits", FormatShare(*hits)})
 	}
+	if c.IsTimedLoop {
+		return append(facts, c.timedLoopWork(r)...), nil
+	}
 	count := func(what string, n float64) {
 		if !math.IsNaN(n) {
 			facts = append(facts, fact{what, human.Count(n)})
@@ -138,6 +141,16 @@ func (c *comparison) work(r *run) ([]fact, error) {
 		count(kind, mine[kind])
 	}
 	return facts, err
+}
+
+// timedLoopWork returns the facts about a timed closed loop that do not depend on the server's speed.
+func (c *comparison) timedLoopWork(r *run) []fact {
+	return []fact{
+		{"requests with other token counts", human.Count(r.otherLengths(c.reference(r)))},
+		{"rejected requests", human.Count(r.Figure(summarykey.AccountingRejected))},
+		{"failed requests", human.Count(r.Figure(summarykey.AccountingFailed))},
+		{"failed tools", human.Count(r.Live.Get("tools.failed").Num)},
+	}
 }
 
 // otherLengths counts the requests that completed in both runs with different token counts.

@@ -94,16 +94,7 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 	case len(r.Changed) == 0:
 		t.AddText(name, "no setting")
 	}
-	switch {
-	case r.SameWork && r.Pairing != nil:
-		t.AddText("same work", "in each pair; together "+workOf(r.Base))
-	case r.SameWork:
-		t.AddText("same work", workOf(r.Base))
-	case all || len(r.Work) < 2:
-		t.AddText("work differs", Differences(r.Work...))
-	default:
-		t.AddText("work differs", Differences(r.Work[0])+"; "+human.Plural(len(r.Work)-1, "more difference"))
-	}
+	t.AddText(workRow(r, all))
 	assumption := cmp.Or(r.MainAssumption, r.Assumption)
 	if all {
 		t.AddText("measured", windowsOf(r))
@@ -129,6 +120,29 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText("regression", broken)
 	}
 	return t
+}
+
+// workRow says whether both sides did the same work. all lists every difference.
+func workRow(r *compare.Result, all bool) (label, text string) {
+	switch {
+	case r.SameWork && r.IsTimedLoop:
+		return "same work", "the same load for the same time; a faster side gets more requests"
+	case r.SameWork && r.Pairing != nil:
+		return "same work", "in each pair; together " + workOf(r.Base)
+	case r.SameWork:
+		return "same work", workOf(r.Base)
+	case all:
+		return "work differs", Differences(r.Work...)
+	}
+	return "work differs", firstDifference(r.Work)
+}
+
+// firstDifference formats the first difference, and counts the others.
+func firstDifference(list []compare.Difference) string {
+	if len(list) < 2 {
+		return Differences(list...)
+	}
+	return Differences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
 }
 
 // draftsOf gives the share of accepted draft tokens on each side, unless neither had any.

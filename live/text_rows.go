@@ -1,0 +1,181 @@
+package live
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// repetitionGroup is one or more repetitions whose counts a summary adds up.
+type repetitionGroup []*Repetition
+
+// rows returns the labelled rows that only the summary of a replay has.
+func (g repetitionGroup) rows() [][2]string {
+	rows := [][2]string{
+		{"calls", g.describeCalls()},
+		{"tokens", g.describeTokens()},
+		{"experts", g.describeExperts()},
+		{"drafts", g.describeDrafts()},
+		{"tools", g.describeTools()},
+		{"send lag", g.describeLag()},
+	}
+
+	for i, r := range g {
+		for _, row := range r.problemRows() {
+			if len(g) > 1 {
+				row[1] = fmt.Sprintf("repetition %d: %s", i+1, row[1])
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func (g repetitionGroup) totalFidelity() (total Fidelity) {
+	for _, r := range g {
+		total.Faithful += r.Fidelity.Faithful
+		total.Unfaithful += r.Fidelity.Unfaithful
+		total.PlannedCalls += r.Fidelity.PlannedCalls
+		total.PlannedTokens += r.Fidelity.PlannedTokens
+		total.ForcedTokens += r.Fidelity.ForcedTokens
+		total.VerifiedTokens += r.Fidelity.VerifiedTokens
+		total.PlannedExperts += r.Fidelity.PlannedExperts
+		total.ForcedExperts += r.Fidelity.ForcedExperts
+		total.VerifiedExperts += r.Fidelity.VerifiedExperts
+	}
+	return total
+}
+
+// forcingLevel returns the lowest level at which any call was forced.
+func (g repetitionGroup) forcingLevel() force.Level {
+	level := force.Experts
+	for _, r := range g {
+		if r.Info != nil && r.Info.Live != nil {
+			level = min(level, force.Level(r.Info.Live.Level))
+		}
+	}
+	return level
+}
+
+// describeCalls partitions the planned calls by outcome, omitting most zeros.
+func (g repetitionGroup) describeCalls() string {
+	var completed, failed, rejected, cutOff, notSent int64
+	for _, r := range g {
+		counts := &r.Summary.Accounting
+		completed += counts.Completed
+		failed += counts.Failed
+		rejected += counts.Rejected
+		cutOff += counts.Cancelled + counts.Unfinished
+		notSent += counts.NotReleased - counts.Reasons["not_released"][metrics.Limit]
+	}
+
+	match := "faithful"
+	if level := g.forcingLevel(); level == force.Lengths || level == force.Texts {
+		match = "matched in length"
+	}
+	fidelity := g.totalFidelity()
+	outcomes := []string{fmt.Sprintf("%d %s, %d unfaithful, %d failed", fidelity.Faithful, match, fidelity.Unfaithful, failed)}
+
+	addIfAny := func(calls int64, outcome string) {
+		if calls > 0 {
+			outcomes = append(outcomes, fmt.Sprintf("%d %s", calls, outcome))
+		}
+	}
+	addIfAny(completed-int64(fidelity.Faithful+fidelity.Unfaithful), "with nothing to compare")
+	addIfAny(rejected, "rejected")
+	addIfAny(cutOff, "cut off")
+	addIfAny(notSent, "not sent")
+
+	return fmt.Sprintf("%s of %d", strings.Join(outcomes, ", "), fidelity.PlannedCalls)
+}
+
+func (g repetitionGroup) describeTokens() string {
+	total := g.totalFidelity()
+	if total.ForcedTokens == 0 && g.forcingLevel() < force.Tokens {
+		return ""
+	}
+	return fmt.Sprintf("%d forced and %d verified of %d planned", total.ForcedTokens, total.VerifiedTokens, total.PlannedTokens)
+}
+
+func (g repetitionGroup) describeExperts() string {
+	total := g.totalFidelity()
+	if total.PlannedExperts == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d choices forced and %d verified of %d planned", total.ForcedExperts, total.VerifiedExperts, total.PlannedExperts)
+}
+
+func (g repetitionGroup) describeDrafts() string {
+	var total drafts.Count
+	for _, r := range g {
+		if r.drafts != nil {
+			total.Accepted += r.drafts.Accepted
+			total.Outputs += r.drafts.Outputs
+		}
+	}
+
+	if total.Accepted == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d output tokens were accepted drafts (%s)", total.Accepted, total.Outputs, human.Percent(total.Share()))
+}
+
+func (g repetitionGroup) describeTools() string {
+	var total ToolRuns
+	for _, r := range g {
+		total.Run += r.Tools.Run
+		total.Unfinished += r.Tools.Unfinished
+		total.Failed += r.Tools.Failed
+		total.Such = cmp.Or(total.Such, r.Tools.Such)
+	}
+
+	if total.Run == 0 {
+		return ""
+	}
+	return total.describeCounts()
+}
+
+// describeLag says how late the calls were sent in the worst repetition.
+func (g repetitionGroup) describeLag() string {
+	lag := slices.MaxFunc(g, func(a, b *Repetition) int { return cmp.Compare(a.Lag.P99, b.Lag.P99) }).Lag
+	if lag.N == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf("p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms", lag.P50, lag.P90, lag.P99, lag.Max)
+	if len(g) > 1 {
+		text += " at worst"
+	}
+	return text
+}
+
+// problemRows lists the first calls that differed or failed, and says if the results were recovered.
+func (r *Repetition) problemRows() (rows [][2]string) {
+	if slices.Contains(r.Notes, fromJournal) {
+		rows = append(rows, [2]string{"recovered", fromJournal})
+	}
+
+	for _, call := range r.Fidelity.First {
+		for _, difference := range call.Differences {
+			rows = append(rows, [2]string{"unfaithful", fmt.Sprintf("line %d, call %s: %s", call.Line, call.Request, difference)})
+		}
+	}
+	for _, problem := range r.Astray {
+		rows = append(rows, [2]string{"unfaithful", problem})
+	}
+
+	for _, call := range r.Failures.First {
+		text := fmt.Sprintf("line %d, call %s: %s: ", call.Line, call.Request, call.Kind)
+		if call.Status > 0 {
+			text += fmt.Sprintf("%d: ", call.Status)
+		}
+		rows = append(rows, [2]string{"failed", text + call.Detail})
+	}
+	return rows
+}
