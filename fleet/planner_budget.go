@@ -83,7 +83,7 @@ func (b *budget) grant(ready, wanted sizes) sizes {
 	return ready
 }
 
-// Findings implements [Reporter].
+// Findings says where the limit decided.
 func (b *budget) Findings() (found metrics.Findings) {
 	raise := advice.On("cluster.scaling.planner.max_gpu_budget", "raise cluster.scaling.planner.max_gpu_budget")
 	if b.cutFrom > 0 {

@@ -1,9 +1,12 @@
 package fleet
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // trafficMeans is what the Planner knows of the traffic. An interval without completions keeps the earlier means.
@@ -45,14 +48,35 @@ func (p *dynamoPlanner) sizesForForecast() (wishes sizes) {
 		return sizes{}
 	}
 	for i, pool := range p.pools {
-		capacity := pool.capacity(input, output)
+		capacity, isWithinLimits := pool.capacity(input, output)
 		if capacity == 0 {
 			return sizes{}
 		}
+		if !isWithinLimits {
+			pool.forecastsBeyondLimits++
+		}
+
 		n, step := len(pool.ready), p.MaxThroughputScalingReplicas
 		wishes[i] = max(min(instances(rate/capacity), n+step), n-step, pool.floor)
 	}
 	return wishes
+}
+
+// Findings implements [Reporter].
+func (p *dynamoPlanner) Findings() metrics.Findings {
+	findings := p.budget.Findings()
+	ttftLimit := fmt.Sprintf("ttft_ms of %g", *p.TTFTMs)
+	itlLimit := fmt.Sprintf("itl_ms of %g", *p.ITLMs)
+	limitsByJob := map[Job]string{Prefill: ttftLimit, Decode: itlLimit, Aggregated: ttftLimit + " and " + itlLimit}
+
+	for _, pool := range p.pools {
+		if n := pool.forecastsBeyondLimits; n > 0 {
+			findings.Add("no_effect", "The Planner ignored its %s in %s, because it found no batch size that is fast enough. "+
+				"Like the real one, it then sized the pool for throughput alone, so a higher limit may give more instances.",
+				limitsByJob[pool.Job], human.Plural(n, "forecast"))
+		}
+	}
+	return findings
 }
 
 // predictor forecasts a series from its first value above 0 on. It is a Kalman filter of a level and a trend, with

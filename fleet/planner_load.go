@@ -17,6 +17,8 @@ type plannedPool struct {
 	limits   thresholds
 	// Of the recent passes: the new tokens of a prompt, the context of a decode, and all new prompt tokens.
 	prompt, context, mix movingMean
+
+	forecastsBeyondLimits int // for which no batch met the latency limits
 }
 
 // movingMean is the mean of the last 64 values (max_num_fpm_samples), from the first positive one on.

@@ -83,7 +83,7 @@ func (p *plannedPool) passMs(promptTokens int64, d decoding) float64 {
 
 // capacity returns the most requests of some lengths that an instance serves in a second within the limits, or
 // else without them. It is 0 if no batch fits (find_engine_capacity_rps).
-func (p *plannedPool) capacity(input, output int64) float64 {
+func (p *plannedPool) capacity(input, output int64) (rate float64, isWithinLimits bool) {
 	fresh, context := p.traffic.uncached(float64(input)), input+output/2
 	largest := p.Profile.KVTokens / context
 	if p.Job == Prefill {
@@ -107,9 +107,9 @@ func (p *plannedPool) capacity(input, output int64) float64 {
 		}
 	}
 	if bestWithin > 0 {
-		return bestWithin
+		return bestWithin, true
 	}
-	return best
+	return best, false
 }
 
 // batchMs returns how long an instance takes for a batch, or 0 if it exceeds the token budget.

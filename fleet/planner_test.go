@@ -76,3 +76,34 @@ func TestThePlannerPricesPromptTokensAsPromptsOfTheMeanLength(t *testing.T) {
 	p.passMs(100, decoding{})
 	expect.Same(t, "a chunk in the middle of the other half", m.pass.PrefillBefore, 700)
 }
+
+// steadyPass is a model whose passes all take 20 ms.
+type steadyPass struct{ latency.Fixed }
+
+func (*steadyPass) Cost(*latency.Pass) (latency.Duration, error) {
+	return latency.Duration{PrefillMs: 20}, nil
+}
+
+func TestThePlannerNamesALimitThatItIgnores(t *testing.T) {
+	for limitMs, want := range map[float64]string{19: "ignored*itl_ms of 19 in 1 forecast", 20: ""} {
+		setup := Setup{Settings: Defaults(), All: []PoolInfo{{Job: Aggregated, GPUs: 1, MaxSeqs: 4}}}
+		setup.Planner.OptimizationTarget = "sla"
+		setup.Planner.LoadPredictor = new("constant")
+		setup.Planner.ThroughputAdjustmentIntervalSeconds = 5
+		setup.Planner.ITLMs = &limitMs
+		policy, err := New("planner", setup)
+		expect.NoError(t, err)
+
+		profile := &Profile{Model: new(steadyPass), Ranks: 1, Stages: 1, BatchTokens: 1000, KVTokens: 1000}
+		policy.Tick(&Snapshot{
+			Traffic: Traffic{Offered: 1, Completed: []Completion{{InputTokens: 10, OutputTokens: 10}}},
+			Pools:   []Pool{{PoolInfo: setup.All[0], Profile: profile, Instances: []Instance{{}}}},
+		}, []int{1})
+
+		text := ""
+		for _, f := range policy.(Reporter).Findings() {
+			text += f.Text
+		}
+		expect.Says(t, limitMs, text, want)
+	}
+}

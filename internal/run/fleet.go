@@ -44,6 +44,7 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 			return nil, inPool(i, "cluster.scaling", err)
 		}
 		if policy != nil {
+			policy = withVisibleHits(policy, &p.Pools[i])
 			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: withBounds(policy, &p.Pools[i]), Pools: []int{i}})
 		}
 	}

@@ -1,0 +1,30 @@
+package run
+
+import "github.com/reprise-sim/reprise/fleet"
+
+// reportingPolicy is a scaling policy with findings.
+type reportingPolicy interface {
+	fleet.Policy
+	fleet.Reporter
+}
+
+// hitBlindPlanner is a Planner that takes every prompt token for uncached.
+type hitBlindPlanner struct{ reportingPolicy }
+
+// withVisibleHits hides from a pool's Planner the cache hits that the real one cannot see. That has its hit rate from
+// the index of the KV router (get_avg_kv_hit_rate), which keeps no index if hits earn no credit.
+func withVisibleHits(policy fleet.Policy, p *Pool) fleet.Policy {
+	routerCountsHits := p.Router.Mode == "kv_router" && p.Router.OverlapScoreCredit > 0
+	if p.Scaling.Policy != planner || routerCountsHits {
+		return policy
+	}
+	return hitBlindPlanner{policy.(reportingPolicy)}
+}
+
+// Tick implements [fleet.Policy]. Each policy has its own window of traffic, so no other one sees the change.
+func (p hitBlindPlanner) Tick(s *fleet.Snapshot, targets []int) (nextMs float64) {
+	for i := range s.Traffic.Completed {
+		s.Traffic.Completed[i].CachedTokens = 0
+	}
+	return p.reportingPolicy.Tick(s, targets)
+}
