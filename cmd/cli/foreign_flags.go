@@ -20,12 +20,12 @@ var foreignFlags = []struct{ ours, theirs string }{
 	{"output", "osl output-len random-output-len output-tokens output-tokens-mean"},
 	{"instances", "replicas num-replicas num-instances num-workers"},
 	{"slo", "goodput sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms"},
-	{"tp", "tp-size aic-tp-size"},
-	{"model", "model-path aic-model-path"},
-	{"engine", "backend aic-backend"},
+	{"tp", "tp-size"},
+	{"model", "model-path"},
+	{"engine", "backend"},
 	{"trace", "dataset-path"},
 	{"max-gpus", "gpus num-gpus total-gpus"},
-	{"gpu", "gpus num-gpus gpu-type aic-system"},
+	{"gpu", "gpus num-gpus gpu-type"},
 	{"speedup", "arrival-speedup-ratio"},
 	{"router", "router-mode"},
 	{"format", "trace-format"},
@@ -39,7 +39,11 @@ var replayKeys = map[string]string{
 	"prefill-engine-args": "cluster.prefill.engine.KEY=VALUE", "decode-engine-args": "cluster.decode.engine.KEY=VALUE",
 	"extra-engine-args": "engine.KEY=VALUE", "router-config": "cluster.router.KEY=VALUE",
 	"planner-config": "cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "max-sim-time-seconds": "limits.max_sim_time_ms=MS",
+	"aic-system": routerEstimate, "aic-model-path": routerEstimate, "aic-backend": routerEstimate, "aic-tp-size": routerEstimate,
 }
+
+// routerEstimate stands for the flags --aic-*, which configure only the KV router's estimate of prefill times.
+const routerEstimate = "cluster.router.prefill_load_model=latency for the KV router's estimate; --gpu, --model, --engine and --tp describe the workers"
 
 // ourFlag returns the command's flag for the unknown one of an error, or nil.
 func ourFlag(cmd *cobra.Command, err error) *pflag.Flag {

@@ -339,6 +339,9 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	if other := r.aliasBelow(join(path, key)); other != "" {
 		return bracketed(other)
 	}
+	if other := tunable.ForDynamoArgument(key); other != "" && strings.HasSuffix(path, "engine") {
+		return other
+	}
 	if other := elsewhere(walk(r.into, ""), key); other != "" {
 		return other
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // object is a Kubernetes object, or a service of a compose file.
@@ -147,6 +148,13 @@ var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "Applicatio
 
 // noServer says why the files hold no server, and how to get some that do.
 func (all *objects) noServer() error {
+	startsTRTLLM := func(p *place) bool {
+		return slices.ContainsFunc(commandKeys, func(key string) bool { return p.get(key).matches(servercmd.TRTLLMProgram) })
+	}
+	if servers := all.places(startsTRTLLM); servers != nil {
+		return servers[0].doc.errorf(servers[0].offset(), "%w", servercmd.ErrUnreadTRTLLM)
+	}
+
 	first := all.list[0]
 	way := `if an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml"`
 	switch {

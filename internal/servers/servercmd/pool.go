@@ -123,6 +123,8 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 		return nil, ErrYAML
 	case len(pools) == 0 && otherEngine.MatchString(text):
 		return nil, refuseOtherEngine(otherEngine.FindString(text), calls)
+	case len(pools) == 0 && TRTLLMProgram.MatchString(text):
+		return nil, ErrUnreadTRTLLM
 	case len(pools) == 0:
 		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
 			"sglang serve, python -m sglang.launch_server or trtllm-serve, in quotes with its arguments; for a script that wraps one of these, write that in its place")

@@ -122,3 +122,10 @@ func (t *translation) spellAsTyped(c *Command) {
 }
 
 var errDisaggregated = errors.New("trtllm-serve disaggregated is not read: want the command of one worker, and the pools in a configuration")
+
+// TRTLLMProgram matches the programs that serve with TensorRT-LLM.
+var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
+
+// ErrUnreadTRTLLM refuses such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
+var ErrUnreadTRTLLM = errors.New("the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command; " +
+	"describe them with --engine trtllm, --model, --tp and --instances instead")
