@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 const scalingKey = "cluster.scaling.policy"
@@ -25,15 +28,21 @@ func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
 		return
 	}
 	p, why := &r.fleet.Pools[i], a.NotModelled
-	if t, err := p.Translate(nil); why == nil && err == nil && t.Replicas > 1 {
+	var model *arch.Model // without one, the data-parallel ranks of an MoE model may count as engines
+	if a.IsPlanner {      // [Config.settlePlanner] judges those ranks
+		model, _ = r.c.loader.Model(r.final.Latency.ModelName)
+	}
+	if t, err := p.Translate(model); why == nil && err == nil && t.Replicas > 1 {
 		why = errors.New("each of its servers starts several engines")
 	}
 	key, where := poolKey(p.Role, scalingKey), filepath.Base(r.where(a.At)) // results do not depend on the folder
 	if why != nil {
-		r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: "+describeScaling+".", where, why)
+		r.note(key, "%s", fixedFleetNote(where, why))
 		return
 	}
-	r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number: "+followAutoscaler+".", where)
+
+	remedy := cmp.Or(when(a.NeedsOverrides, describeScaling), followAutoscaler)
+	r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", where, remedy)
 	k := &r.c.Cluster
 	ownPools := p.Role == "" && (k.Buckets != nil || k.paired())
 	// One Planner sizes all pools, so a policy for any of them replaces it.
@@ -44,6 +53,14 @@ func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
 	for _, s := range a.Settings {
 		r.add(i, a.At, s)
 	}
+	if a.OlderVersion != "" {
+		r.remark("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.", a.OlderVersion)
+	}
+}
+
+// fixedFleetNote says why the autoscaler at some place of the files is not simulated.
+func fixedFleetNote(where string, why error) string {
+	return fmt.Sprintf("An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s.", where, why, describeScaling)
 }
 
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].

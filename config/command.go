@@ -305,6 +305,7 @@ func (s servers) findings(pools []*pool) (found metrics.Findings) {
 		targets = max(targets, p.size*p.Engine.DPSize)
 	}
 	found.Join(s.refusals(pools)...)
+	found.Join(s.kvEventFindings(pools)...)
 	notes := s.record().Notes
 	if targets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)

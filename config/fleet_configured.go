@@ -32,7 +32,9 @@ func (r *fleetReader) configured() map[string]string {
 // noteConfigured names the keys of the configuration file that make the run differ from the servers'
 // text, and those that the text has replaced. Its argument is from before the text was applied.
 func (r *fleetReader) noteConfigured(configured map[string]string) {
-	leftOpen := func(s *manifest.Site) bool { return s.Autoscaler != nil && s.Autoscaler.NotModelled != nil }
+	leftOpen := func(s *manifest.Site) bool {
+		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
+	}
 	statesSize := r.c.serverText.deployment != nil && !slices.ContainsFunc(r.c.serverText.deployment.Sites, leftOpen)
 	var kept, replaced []string
 	for _, key := range slices.Sorted(maps.Keys(configured)) {

@@ -325,6 +325,9 @@ func (r *fleetReader) readRouter(i, engines int) {
 		}
 		for _, s := range t.Settings {
 			r.add(i, router.Start(), s)
+			if s.Key == servercmd.RouterKey {
+				r.noteRouter(s.Value)
+			}
 		}
 		r.record.Unmodelled = append(r.record.Unmodelled, t.Unmodelled...)
 		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
@@ -27,7 +28,8 @@ func (p *pool) fewest() int {
 // checkPlanned refuses a pool that one Planner cannot size together with the others of its bucket.
 func (p *pool) checkPlanned(pools []*pool) error {
 	var problems setting.Problems
-	problems.Check(p.Engine.DPSize <= 1, p.keyOf("engine.dp_size"), p.Engine.DPSize, "1 with the policy planner, which is not simulated for data-parallel ranks")
+	problems.Add(p.rename(p.checkPlannedRanks()))
+	problems.Add(p.checkOwnedBudget())
 	for _, other := range pools {
 		if other.bucket != p.bucket {
 			continue
@@ -40,6 +42,25 @@ func (p *pool) checkPlanned(pools []*pool) error {
 		}
 	}
 	return problems.Err()
+}
+
+const dpSizeKey = "engine.dp_size"
+
+// checkPlannedRanks refuses data-parallel ranks under the Planner.
+func (p *pool) checkPlannedRanks() error {
+	if p.Engine.DPSize <= 1 {
+		return nil
+	}
+	return &setting.Error{Field: dpSizeKey, Value: p.Engine.DPSize, Want: "1 with the policy planner, which is not simulated for data-parallel ranks"}
+}
+
+// checkOwnedBudget refuses a Planner that may take more GPUs than the user has.
+func (p *pool) checkOwnedBudget() error {
+	budget, ownedGPUs := p.Cluster.Scaling.Planner.MaxGPUBudget, p.serverText.gpus
+	if ownedGPUs == 0 || (budget >= 0 && budget <= ownedGPUs) {
+		return nil
+	}
+	return &setting.Error{Field: plannerPrefix + "max_gpu_budget", Value: budget, Want: fmt.Sprintf("within the %d GPUs of --gpu", ownedGPUs)}
 }
 
 // unreadOfPlanner says why the pool's Planner does not read a key of cluster.scaling.

@@ -15,10 +15,11 @@ import (
 const maxServed = 50_000
 
 // largest returns the most instances that the pool may have, and the key that says so. The targets
-// of a schedule are checked when its file is read.
+// of a schedule are checked when its file is read, and the Planner's budget for all pools by [pool.checkOwnedBudget].
 func (p *pool) largest() (instances int, key string) {
 	s := &p.Cluster.Scaling
-	if most := s.MostUnder(s.Policy, p.size); s.Policy != fleet.None && s.Policy != "schedule" && most > p.size {
+	growsToMax := s.Policy != fleet.None && s.Policy != "schedule" && !p.isPlanned()
+	if most := s.MostUnder(s.Policy, p.size); growsToMax && most > p.size {
 		if s.Max == nil && most == s.Min {
 			return most, p.keyOf("cluster.scaling.min")
 		}

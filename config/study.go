@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -41,6 +42,15 @@ type Study struct {
 
 // PrepareStudy is like [Prepare], but also refuses configurations that cannot be sized.
 func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study, err error) {
+	if c.hasDeployedPlanner() && c.plansTwoPools() {
+		c = new(keys.Copy(*c))
+		c.unresolve()
+		c.dropPlanner("it cannot size one pool while the other is fixed")
+		if err := c.resolveRead(); err != nil {
+			return nil, err
+		}
+	}
+
 	if err := c.checkStudy(); err != nil {
 		return nil, c.located(err)
 	}
@@ -82,6 +92,12 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 	return y, nil
 }
 
+// plansTwoPools reports whether one Planner sizes a prefill and a decode pool.
+func (c *Config) plansTwoPools() bool {
+	first := c.pools()[0]
+	return first.isPlanned() && first.job != metrics.Aggregated
+}
+
 func tooManyWindows(ms float64) error {
 	return fmt.Errorf("--window: %vms: want a longer one: the trace would have more than %d", ms, fleet.MaxWindows)
 }
@@ -93,8 +109,7 @@ func (c *Config) checkStudy() error {
 		p.Check(false, "arrival.users", *n, "nothing: a constant number of users needs the same fleet at all times, which reprise recommend finds")
 		return p.Err()
 	}
-	first := c.pools()[0]
-	p.Check(!first.isPlanned() || first.job == metrics.Aggregated, first.keyOf(scalingKey), "planner", "another policy: the Planner cannot size one pool while the other is fixed; reprise sweep compares it with fixed fleets")
+	p.Check(!c.plansTwoPools(), c.pools()[0].keyOf(scalingKey), "planner", "another policy: the Planner cannot size one pool while the other is fixed; reprise sweep compares it with fixed fleets")
 	p.Check(!c.Trace.assumed(), "trace.input", "set", "a trace: assumed traffic needs the same fleet at all times, which reprise recommend finds")
 	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
 	for _, path := range c.Trace.Path {

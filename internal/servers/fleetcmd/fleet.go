@@ -11,6 +11,8 @@ import (
 type Fleet struct {
 	Pools  []servercmd.Pool
 	Router *Router // nil if there is none
+	// RouterReplicas counts the running copies of that router. A file does not keep it.
+	RouterReplicas int
 }
 
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
@@ -21,7 +23,7 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{Pools: pools}
+	f := &Fleet{Pools: pools, RouterReplicas: found.RunningRouters()}
 	for _, r := range found.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
 			return nil, errors.New("it starts two routers that differ: want one")
@@ -77,6 +79,18 @@ type Script struct {
 	// Pools holds the servers by role. Only routers and other programs leave it empty.
 	Pools   []servercmd.Pool
 	Routers []*Router
+
+	routerCalls []script.Call
+}
+
+// RunningRouters counts the routers that the script runs at the same time.
+func (s *Script) RunningRouters() (n int) {
+	for _, runs := range script.Together(s.routerCalls) {
+		if runs {
+			n++
+		}
+	}
+	return n
 }
 
 // Find reads the command of a container. read returns the file that --config names.
@@ -92,6 +106,7 @@ func (s *Script) takeRouter(call script.Call) bool {
 	r := readRouter(call)
 	if r != nil {
 		s.Routers = append(s.Routers, r)
+		s.routerCalls = append(s.routerCalls, call)
 	}
 	return r != nil
 }

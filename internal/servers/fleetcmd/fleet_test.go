@@ -115,10 +115,36 @@ func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 func FuzzFleet(f *testing.F) {
 	f.Add("vllm serve M & vllm-router --policy=cache_aware --cache-threshold $T --worker-urls http://a http://b")
 	f.Add("sglang serve M --disaggregation-mode prefill & sglang serve M --disaggregation-mode decode & smg --prefill http://a 9 --decode")
+	f.Add("vllm serve M & DYN_ROUTER_LOAD_AWARE=1 DYN_ROUTER_MODE=$M python -m dynamo.frontend --no-kv-events")
 	f.Fuzz(func(t *testing.T, text string) {
 		fleet, err := ParseFleet(text, func(string) ([]byte, error) { return nil, errors.ErrUnsupported })
 		if err == nil && describeFleet(fleet) == "" {
 			t.Error("a fleet has no pool")
 		}
 	})
+}
+
+func TestDynamosVariablesStandForItsFlags(t *testing.T) {
+	translate := func(frontend string) string {
+		f, err := ParseFleet("vllm serve M & "+frontend, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		translation, _ := f.Router.Translate("")
+		return fmt.Sprint(translation.Settings, translation.Unmodelled)
+	}
+
+	const frontend = " python -m dynamo.frontend "
+	for launcher, flags := range map[string]string{
+		"env DYN_ROUTER_MODE=kv DYN_ROUTER_QUEUE_POLICY=wspt":      "--router-mode kv --router-queue-policy wspt",
+		"docker run -e DYN_ROUTER_MODE=random image":               "--router-mode random",
+		"export DYN_ROUTER_TTL_SECS=9 DYN_ROUTER_REPLICA_SYNC=ON;": "--router-ttl-secs 9 --router-replica-sync",
+		"DYN_ROUTER_USE_KV_EVENTS=1 DYN_LOG=debug ROUTER_MODE=kv":  "",
+		"DYN_ROUTER_LOAD_AWARE=true DYN_ROUTER_ASSUME_KV_REUSE=yes": "--router-mode kv --router-kv-overlap-score-credit 0 " +
+			"--no-router-assume-kv-reuse --router-track-active-blocks --router-track-prefill-tokens",
+	} {
+		if got, want := translate(launcher+frontend), translate(frontend+flags); got != want {
+			t.Errorf("%s: %s, want %s", launcher, got, want)
+		}
+	}
 }

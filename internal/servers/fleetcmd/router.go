@@ -17,16 +17,23 @@ import (
 
 // routerProgram describes the command line of a router.
 type routerProgram struct {
-	name    string
-	starts  []string // its executables and Python modules
-	gateway string   // cluster.router.gateway under cache_aware
-	flag    string   // the flag that chooses the policy
-	// variable stands in for that flag, and policy for both.
-	variable, policy string
-	modes            map[string]string // cluster.router.mode by policy
-	nearest          map[string]string // the most similar mode of a policy that has none
-	ranks            string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
-	unmodelled       []string          // prefixes of flags that change results but set no key
+	name       string
+	starts     []string          // its executables and Python modules
+	gateway    string            // cluster.router.gateway under cache_aware
+	flag       string            // the flag that chooses the policy
+	policy     string            // without that flag
+	modes      map[string]string // cluster.router.mode by policy
+	nearest    map[string]string // the most similar mode of a policy that has none
+	ranks      string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
+	unmodelled []string          // prefixes of flags that change results but set no key
+
+	renamedFlags   map[string]string // present names by earlier ones, without "no-"
+	toggleDefaults map[string]bool   // of the flags that also have a form with "no-"
+}
+
+// affectsResults reports whether a flag, without "no-", must be named if it sets no key.
+func (p *routerProgram) affectsResults(flag string) bool {
+	return slices.ContainsFunc(p.unmodelled, func(prefix string) bool { return strings.HasPrefix(flag, prefix) })
 }
 
 func gatewayModes(sessionPolicy string) map[string]string {
@@ -38,7 +45,7 @@ func gatewayModes(sessionPolicy string) map[string]string {
 var gatewayLimits = []string{"max-concurrent-requests", "rate-limit-", "enable-program-scheduling"}
 
 // routerPrograms follows RouterArgs of vllm-router 0.1.17 and sglang-router 0.3.2, and the arguments of
-// Dynamo's frontend and of the router of vLLM's production stack.
+// the router of vLLM's production stack.
 var routerPrograms = []*routerProgram{
 	{
 		name: "vllm-router", starts: []string{"vllm-router", "vllm_router.launch_router"}, gateway: "vllm_router",
@@ -52,11 +59,7 @@ var routerPrograms = []*routerProgram{
 		name: "smg", starts: []string{"smg", "smg.launch_router"}, gateway: "smg",
 		flag: "policy", policy: "cache_aware", modes: gatewayModes("manual"), ranks: "dp-aware", unmodelled: gatewayLimits,
 	},
-	{
-		name: "Dynamo's frontend", starts: []string{"dynamo.frontend"}, flag: "router-mode", variable: "DYN_ROUTER_MODE", policy: "round-robin",
-		modes:      map[string]string{"round-robin": "round_robin", "random": "random", "kv": "kv_router", "power-of-two": "power_of_two", "least-loaded": "least_loaded"},
-		unmodelled: []string{"router-", "no-router-", "kv-overlap-", "no-kv-events"},
-	},
+	dynamoFrontend,
 	productionStack,
 }
 
@@ -116,11 +119,15 @@ func readRouter(call script.Call) *Router {
 			continue
 		}
 		r := &Router{program: routerPrograms[p], start: w, flags: map[string][]script.Word{}, workers: map[string][]script.Word{}}
-		if value := call.Variables[r.program.variable]; len(value) == 1 {
-			r.flags[r.program.flag] = value
-		}
 		r.guardedByVariable = call.Variables[guardVariable] != nil
-		r.parse(call.Words[i+1:])
+		if r.IsDynamo() {
+			variables := maps.Clone(call.Variables)
+			maps.Copy(variables, script.Assignments(call.Words[:i])) // of env or docker run
+			r.parseDynamo(variables, call.Words[i+1:])
+		} else {
+			r.parse(call.Words[i+1:])
+		}
+
 		if r.has("help") || r.has("version") {
 			return nil
 		}
@@ -133,8 +140,7 @@ func (r *Router) parse(args []script.Word) {
 	name := ""
 	for _, w := range args {
 		if m := servercmd.FlagForm.FindStringSubmatch(w.Text()); m != nil {
-			name = strings.ReplaceAll(strings.TrimLeft(m[1], "-"), "_", "-")
-			r.flags[name] = nil
+			name = r.beginFlag(m[1])
 			if m[3] == "" {
 				continue
 			}
@@ -148,6 +154,21 @@ func (r *Router) parse(args []script.Word) {
 	if r.has(productionStack.flag) { // its executable is called vllm-router too
 		r.program = productionStack
 	}
+}
+
+// beginFlag records a flag in place of its earlier occurrences, negated or not, and returns its usual name.
+func (r *Router) beginFlag(spelling string) string {
+	name := strings.ReplaceAll(strings.TrimLeft(spelling, "-"), "_", "-")
+	name, isNegated := strings.CutPrefix(name, "no-")
+	name = cmp.Or(r.program.renamedFlags[name], name)
+	delete(r.flags, name)
+	delete(r.flags, "no-"+name)
+
+	if isNegated {
+		name = "no-" + name
+	}
+	r.flags[name] = nil
+	return name
 }
 
 func (r *Router) has(flag string) bool {
@@ -246,13 +267,16 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 		t.Settings = append(t.Settings, servercmd.Setting{Flag: p.name, Key: "cluster.router.gateway", Value: p.gateway})
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
-		key := routerKeys[mode][strings.TrimPrefix(name, "no-")]
+		option, isNegated := strings.CutPrefix(name, "no-")
+		key := routerKeys[mode][option]
 		value, valid := r.keyValue(name, key)
-		limits := slices.ContainsFunc(p.unmodelled, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		isOnByDefault, isToggle := p.toggleDefaults[option]
+		repeatsDefault := isToggle && isOnByDefault != isNegated && r.flags[name] == nil
+
 		switch {
 		case key != "" && valid:
 			t.Settings = append(t.Settings, servercmd.Setting{Flag: "--" + name, Key: "cluster.router." + key, Value: value})
-		case key != "", limits && name != p.flag:
+		case key != "", p.affectsResults(option) && name != p.flag && !repeatsDefault:
 			t.Unmodelled = append(t.Unmodelled, "--"+name)
 		}
 	}

@@ -23,6 +23,10 @@ type Autoscaler struct {
 	NotModelled error
 	// IsPlanner reports that it is NVIDIA Dynamo's Planner, which all pools share.
 	IsPlanner bool
+	// OlderVersion is that of a Planner from before the simulated one, or "".
+	OlderVersion string
+	// NeedsOverrides reports that the Settings are not valid as they stand.
+	NeedsOverrides bool
 
 	least, most int // 0 if the files do not say
 }

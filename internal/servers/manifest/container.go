@@ -79,12 +79,6 @@ func mayStartServer(p *place) bool {
 		p.get("image").matches(pickerImage)
 }
 
-// isFrontend reports whether a place is the frontend of a DynamoGraphDeployment whose command the operator supplies.
-func isFrontend(p *place) bool {
-	main := p.get("extraPodSpec", "mainContainer")
-	return p.get("componentType").text() == "frontend" && !main.get("command").exists() && !main.get("args").exists()
-}
-
 func readContainer(p *place) *container {
 	c := &container{place: p, variables: newExpander(p)}
 	c.image = c.variables.value(p.get("image")).String()

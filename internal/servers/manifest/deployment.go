@@ -21,7 +21,7 @@ type Deployment struct {
 	// Sites says where each pool of the fleet runs.
 	Sites  []*Site
 	Unread Unread
-	// AssumedRouter is a sentence on the policy of a proxy whose files do not state it, or "".
+	// AssumedRouter is a sentence on the policy of a router whose files may not state it, or "".
 	AssumedRouter string
 
 	source     *source
@@ -145,7 +145,28 @@ func (d *Deployment) findRouter(all *objects, chosen, servers []*container) erro
 		}
 		d.Router = r
 	}
+
+	for _, c := range d.containers {
+		if slices.ContainsFunc(c.Routers, func(r *fleetcmd.Router) bool { return slices.Contains(related, r) }) {
+			d.addRouterContainer(c)
+		}
+	}
 	return nil
+}
+
+// addRouterContainer records what a container of the fleet's router says besides its command.
+func (d *Deployment) addRouterContainer(c *container) {
+	replicas := c.RunningRouters()
+	counts, _ := c.counts()
+	for _, count := range counts {
+		replicas = min(replicas*max(count.n, 0), maxCount)
+	}
+	d.RouterReplicas += replicas
+
+	if d.Router.IsDynamo() && c.variables.Open {
+		d.AssumedRouter = "Dynamo's frontend takes variables from a ConfigMap or an env_file that was not read, " +
+			"so the run assumes that none of them configures its router."
+	}
 }
 
 // findPools makes one pool, or a prefill and a decode pool, of the workloads.

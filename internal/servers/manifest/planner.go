@@ -7,19 +7,18 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/fleet"
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // PlannerProgram matches the module of NVIDIA Dynamo's Planner, or its earlier name, outside a comment.
 var PlannerProgram = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?(dynamo\.planner|planner_sla)\b`)
 
-// startsPlanner reports whether a place is a container that runs the Planner. If it has only arguments, Dynamo's
-// operator supplies the command.
+// startsPlanner reports whether a place is a container that runs the Planner.
 func startsPlanner(p *place) bool {
 	names := func(key string) bool { return p.get(key).matches(PlannerProgram) }
-	hasOnlyArguments := p.get("args").exists() && !p.get("command").exists()
-	return slices.ContainsFunc(commandKeys, names) || hasOnlyArguments && p.nearest("componentType").text() == "planner"
+	return slices.ContainsFunc(commandKeys, names) || p.runsUnnamed("planner", PlannerProgram)
 }
 
 // planners returns the containers that run a Planner.
@@ -50,39 +49,63 @@ func (d *Deployment) findPlanner(all *objects, chosen, servers []*container) {
 		return
 	}
 	d.containers = append(d.containers, planners...)
+
 	config, err := planners[0].plannerConfig()
-	if config.Get("advisory").Bool() { // it only logs its decisions
-		d.Unread.add(false, "the advisory Planner")
+	version := cmp.Or(planners[0].dynamoVersion(), chosen[0].dynamoVersion())
+	if d.notePassivePlanner(config, version) {
 		return
+	}
+
+	if version.isBefore(1, 1) { // it has no optimization_target, and always follows ttft and itl
+		err = fmt.Errorf("that of version %s has other rules than the simulated one of 1.6.1", version)
 	}
 	if len(planners) > 1 || standsApart && len(chosen) < len(servers) {
 		err = errors.New("the files do not show which servers it scales")
 	}
+
 	a := &Autoscaler{At: at(planners[0].node), IsPlanner: true}
-	var pools []fleet.PoolInfo
-	for i, site := range d.Sites {
+	if version.isBefore(1, 6) {
+		a.OlderVersion = version.String()
+	}
+	for _, site := range d.Sites {
 		err = cmp.Or(err, site.plannerObstacle())
-		pools = append(pools, fleet.PoolInfo{Job: cmp.Or(fleet.Job(d.Pools[i].Role), fleet.Aggregated), GPUs: d.Pools[i].Command().GPUs()})
 		site.Autoscaled = true
 		site.Autoscaler = a
 	}
 	if err == nil {
-		a.Settings, err = translatePlanner(config, pools)
+		err = a.translatePlanner(config, len(d.Pools))
 	}
 	if err != nil {
 		a.NotModelled = fmt.Errorf("it is Dynamo's Planner, and %w", err)
 	}
 }
 
-// plannerObstacle says why a Planner is not simulated for the servers of a site, or returns nil.
+// notePassivePlanner reports whether a Planner only logs its decisions, and names the key that asks for that. After
+// Dynamo 1.1, advisory took the place of no_operation.
+func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersion) (isPassive bool) {
+	switch {
+	case config.Get("advisory").Bool():
+		d.Unread.add(false, "the advisory Planner")
+		return true
+	case !config.Get("no_operation").Bool():
+		return false
+	case version.isKnown() && !version.isBefore(1, 2):
+		note := fmt.Sprintf("The Planner of Dynamo %s has no key no_operation, so the run ignores it. To stop the scaling, set its key advisory.", version)
+		d.Sites[0].Notes = append(d.Sites[0].Notes, note)
+		return false
+	}
+
+	d.Unread.add(false, "the Planner, whose no_operation keeps the fleet fixed up to Dynamo 1.1")
+	return true
+}
+
+// plannerObstacle says why no keys can describe a Planner for the servers of a site, or returns nil.
 func (s *Site) plannerObstacle() error {
 	switch w := s.workloads[0]; {
 	case s.Autoscaled:
 		return errors.New("its servers have another autoscaler too")
 	case len(s.workloads) > 1 || w.copies > 1:
 		return errors.New("its replicas are not single servers of one object")
-	case w.command().Ranks() > 1:
-		return errors.New("it is not simulated for data-parallel ranks (engine.dp_size)")
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Dynamo's default limits. A deployment states them, because the run's SLO would take their place otherwise.
@@ -71,54 +70,51 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 	return gjson.ParseBytes(text), nil
 }
 
-// translatePlanner returns the keys of cluster.scaling for a Planner's configuration and the pools that it sizes. Generated
-// configurations list every key, so it leaves out the defaults.
-func translatePlanner(config gjson.Result, pools []fleet.PoolInfo) (settings []servercmd.Setting, err error) {
+// translatePlanner finds the keys of cluster.scaling for a Planner's configuration, or says what they cannot express. It
+// refuses no value of a key, since an argument may replace it. Generated configurations list every key, so it leaves out
+// the defaults.
+func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 	for _, fixed := range fixedSettings {
 		key, value, _ := strings.Cut(fixed, "=")
 		if given := config.Get(key); given.Exists() && given.Raw != value {
-			return nil, fmt.Errorf("its %s is not simulated", key)
+			return fmt.Errorf("its %s is not simulated", key)
 		}
 	}
-	mode := map[int]string{1: "agg", 2: "disagg"}[len(pools)]
+	mode := map[int]string{1: "agg", 2: "disagg"}[numPools]
 	if given := config.Get("mode"); given.Exists() && given.Str != mode {
-		return nil, fmt.Errorf("its mode is not %s, the only one that is simulated for these servers", mode)
+		return fmt.Errorf("its mode is not %s, the only one that is simulated for these servers", mode)
 	}
 	if config.Get("environment").Str == "global-planner" {
-		return nil, errors.New("its environment global-planner is not simulated")
+		return errors.New("its environment global-planner is not simulated")
 	}
-	setup := fleet.Setup{Settings: fleet.Defaults(), All: pools}
-	p := &setup.Planner
+
+	scaling := fleet.Defaults()
+	p := &scaling.Planner
 	defaults, _ := json.Marshal(p)
 	p.TTFTMs, p.ITLMs = new(float64(PlannerTTFTMs)), new(float64(PlannerITLMs))
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](json.Unmarshal([]byte(config.Raw), p)); ok {
-		return nil, fmt.Errorf("its %s has a value of the wrong type", e.Field)
+		return fmt.Errorf("its %s has a value of the wrong type", e.Field)
 	}
 	if p.OptimizationTarget != "sla" { // Dynamo overwrites both
 		p.EnableThroughputScaling, p.EnableLoadScaling = true, false
 	}
-	var unsimulated string
-	if name := optional.Or(p.LoadPredictor, "arima"); name == "arima" || name == "prophet" {
+	forecasts := p.OptimizationTarget == "sla" && p.EnableThroughputScaling
+	if predictor := optional.Or(p.LoadPredictor, "arima"); forecasts {
+		p.LoadPredictor = &predictor
+	} else if IsUnsimulatedPredictor(predictor) {
 		p.LoadPredictor = nil
-		if p.OptimizationTarget == "sla" && p.EnableThroughputScaling {
-			unsimulated, p.LoadPredictor = name, new("constant")
-		}
 	}
-	if _, err := fleet.New("planner", setup); err != nil {
-		e := setting.All(err)[0] // its value must not be shown
-		return nil, fmt.Errorf("its %s is refused (want %s)", strings.TrimPrefix(e.Field, "planner."), e.Want)
-	}
-	settings = []servercmd.Setting{{Flag: "Planner", Key: "cluster.scaling.policy", Value: "planner"}}
-	var entries []string
+
+	a.NeedsOverrides = scaling.Validate("planner") != nil
+	a.Settings = []servercmd.Setting{{Flag: "Planner", Key: "cluster.scaling.policy", Value: "planner"}}
 	stated, _ := json.Marshal(p) // all numbers are finite
 	for key, value := range gjson.ParseBytes(stated).ForEach {
 		if value.Raw != gjson.GetBytes(defaults, key.Str).Raw {
-			settings = append(settings, servercmd.Setting{Flag: "Planner", Key: "cluster.scaling.planner." + key.Str, Value: value.Raw})
-			entries = append(entries, key.Str+": "+value.String())
+			a.Settings = append(a.Settings, servercmd.Setting{Flag: "Planner", Key: "cluster.scaling.planner." + key.Str, Value: value.Raw})
 		}
 	}
-	if unsimulated != "" {
-		return nil, fmt.Errorf("its load_predictor %s is not simulated (cluster.scaling={policy: planner, planner: {%s}} simulates constant instead)", unsimulated, strings.Join(entries, ", "))
-	}
-	return settings, nil
+	return nil
 }
+
+// IsUnsimulatedPredictor reports whether Dynamo has a load_predictor that Reprise lacks.
+func IsUnsimulatedPredictor(name string) bool { return name == "arima" || name == "prophet" }

@@ -127,6 +127,10 @@ func changesOf(b *config.Base) (paths []string) {
 // RemovedChanges names the scaling and the faults that the user gave, since no candidate has them.
 func (s *Scope) RemovedChanges() (found metrics.Findings) {
 	for _, path := range changesOf(s.Base) {
+		if path == "cluster.scaling" && s.hasOnlyUnsimulatedScaling() { // today's deployment has its own warning
+			continue
+		}
+
 		advice := "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
 		if s.Base.Written().Cluster.Scaling.Policy == "planner" {
 			advice = "to size an autoscaled fleet, give reprise sweep the key cluster.scaling.planner.max_gpu_budget as an axis"
@@ -137,6 +141,18 @@ func (s *Scope) RemovedChanges() (found metrics.Findings) {
 		found.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
 	}
 	return found
+}
+
+// hasOnlyUnsimulatedScaling reports whether all keys of cluster.scaling stand for a deployment's autoscaler that its
+// run would not have.
+func (s *Scope) hasOnlyUnsimulatedScaling() bool {
+	today, err := s.AsDeployed()
+	if err != nil || s.Base.Deployment() == nil {
+		return false
+	}
+
+	point, err := today.Resolve()
+	return err == nil && keys.Diff(point.Cluster.Scaling, config.Defaults().Cluster.Scaling) == nil
 }
 
 // HasBorders reports whether fleets with two buckets are tried, as --borders asks.

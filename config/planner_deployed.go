@@ -1,0 +1,130 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+const plannerPrefix = "cluster.scaling.planner."
+
+// hasDeployedPlanner reports whether a deployment's files ask for the Planner, and not the user.
+func (c *Config) hasDeployedPlanner() bool {
+	return c.Cluster.Scaling.Policy == "planner" && c.ofServer(scalingKey)
+}
+
+// settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and the
+// engines are resolved. If not, the fleet is fixed. What the user's own keys of the Planner cause is left to be refused.
+func (c *Config) settlePlanner() {
+	if !c.hasDeployedPlanner() {
+		return
+	}
+	pools := c.pools()
+	obstacles := c.plannerObstacles(pools)
+	if len(obstacles) == 0 {
+		return
+	}
+
+	for _, leaf := range c.reading.Leaves() {
+		if strings.HasPrefix(leaf.Path, plannerPrefix) && (&Base{c}).Fixes(leaf.Path) {
+			obstacles = slices.DeleteFunc(obstacles, func(e *setting.Error) bool { return e.Field == leaf.Path })
+			pools[0].reset(leaf.Path) // in the pool's copy
+		}
+	}
+
+	failsWithoutUserKeys := len(c.plannerObstacles(pools)) > 0
+	if len(obstacles) > 0 && failsWithoutUserKeys {
+		c.dropPlanner(c.describeObstacle(obstacles[0]))
+	}
+}
+
+// plannerObstacles lists the keys for which a run would refuse the Planner of some pools.
+func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
+	if len(pools) == 0 { // an empty list of buckets, which is refused
+		return nil
+	}
+
+	var problems setting.Problems
+	plan := run.Plan{Buckets: c.ranges()}
+	for _, p := range pools {
+		problems.Add(p.checkPlannedRanks())
+		plan.Pools = append(plan.Pools, run.Pool{Bucket: p.bucket, Role: p.job, Deployment: *p.deployment()})
+	}
+
+	setup := fleet.Setup{Settings: fleet.Defaults(), All: plan.PoolInfos()}
+	setup.Planner = pools[0].Cluster.Scaling.Planner
+	_, err := fleet.New("planner", setup)
+	problems.Add(invalid.In("cluster.scaling", err))
+	problems.Add(pools[0].checkOwnedBudget())
+	return setting.All(problems.Err())
+}
+
+// describeObstacle words an obstacle for a warning. It quotes no free text of the files, which may be a secret.
+func (c *Config) describeObstacle(obstacle *setting.Error) string {
+	name := strings.TrimPrefix(obstacle.Field, plannerPrefix)
+	planner := &c.Cluster.Scaling.Planner
+	predictor := optional.Or(planner.LoadPredictor, "")
+
+	switch {
+	case name == dpSizeKey:
+		return "it is not simulated for data-parallel ranks (engine.dp_size)"
+	case name == scalingKey:
+		return "it knows no length buckets"
+	case name == "max_gpu_budget":
+		return fmt.Sprintf("its max_gpu_budget is %d%s but must be %s", planner.MaxGPUBudget, when(!c.wrote(obstacle.Field), " by default"), obstacle.Want)
+	case name == "load_predictor" && manifest.IsUnsimulatedPredictor(predictor):
+		return fmt.Sprintf("its load_predictor %s is not simulated (%s simulates constant instead)", predictor, c.plannerWithConstantPredictor())
+	}
+	return fmt.Sprintf("its %s is refused (want %s)", name, obstacle.Want)
+}
+
+// plannerWithConstantPredictor returns an argument for the whole Planner, so that it also suits a stored run without one.
+func (c *Config) plannerWithConstantPredictor() string {
+	var entries []string
+	for _, leaf := range (&Base{c}).Leaves() {
+		if name, isOfPlanner := strings.CutPrefix(leaf.Path, plannerPrefix); isOfPlanner && name != "load_predictor" {
+			entries = append(entries, name+": "+strings.Trim(string(leaf.Value), `"`))
+		}
+	}
+	return fmt.Sprintf("cluster.scaling={policy: planner, planner: {%s, load_predictor: constant}}", strings.Join(entries, ", "))
+}
+
+// dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason.
+func (c *Config) dropPlanner(reason string) {
+	plannerKeys := lists.Where(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
+	for _, key := range plannerKeys {
+		c.reading.Forget(key)
+		c.reset(key)
+	}
+	for _, l := range c.layers() {
+		inherit(c, l.key+".scaling", "cluster.scaling", (*Scaling)(l.Scaling), &c.Cluster.Scaling)
+	}
+
+	where := c.serverText.name
+	if d := c.serverText.deployment; d != nil {
+		where = d.Where(d.Sites[0].Autoscaler.At)
+	}
+	note := fixedFleetNote(filepath.Base(where), fmt.Errorf("it is Dynamo's Planner, and %s", reason))
+
+	// The points of a sweep share the record.
+	record := *c.serverText.command
+	record.Keys = lists.Where(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
+	record.Notes = maps.Clone(record.Notes)
+	for key := range record.Notes {
+		if isAutoscalerNote(key) {
+			record.Notes[key] = []string{note}
+		}
+	}
+	c.serverText.command = &record
+}

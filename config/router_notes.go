@@ -1,0 +1,51 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// noteRouter says what the run assumes about the fleet's own router, which has some mode.
+func (r *fleetReader) noteRouter(mode string) {
+	router := r.fleet.Router
+	if hidden := router.HiddenFlags(); hidden != nil {
+		r.note(servercmd.RouterKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
+			router.Name(), servercmd.NameVariables(hidden))
+	}
+
+	const oneRouter = "The deployment has %d replicas of %s, but the run simulates one router."
+	tracksLoad := !slices.Contains([]string{"round_robin", "random", "session_affinity"}, mode)
+	switch replicas := r.fleet.RouterReplicas; {
+	case replicas > 1 && tracksLoad:
+		r.note(servercmd.RouterKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
+			replicas, router.Name())
+	case replicas > 1:
+		r.remark(servercmd.RouterKey, oneRouter, replicas, router.Name())
+	}
+}
+
+// kvEventFindings warns if the simulated KV router goes by events that Dynamo's workers do not publish. Up to
+// Dynamo 1.0, those of vLLM published them by default (create_kv_events_config; its pull request 7591).
+func (s servers) kvEventFindings(pools []*pool) (findings metrics.Findings) {
+	if s.fleet == nil || s.fleet.Router.IgnoresKVEvents() || !slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
+		return nil
+	}
+
+	if worker := s.fleet.Pools[0].Command(); worker.LacksKVEvents() {
+		findings.Add("deployment_reading", "The run assumes that the workers publish KV events, but no --kv-events-config enables them. "+
+			"Without that, the KV router of Dynamo%s cannot see what they have cached, so expect fewer cache hits.",
+			when(worker.Engine() == "vllm", " 1.1 or later"))
+	}
+	return findings
+}
+
+// routesByKVEvents reports whether KV events can change where the pool's requests go.
+func (p *pool) routesByKVEvents() bool {
+	router := &p.Cluster.Router
+	creditsHits := router.Mode == "kv_router" && router.OverlapScoreCredit > 0 && p.job != metrics.DecodePool
+	hasChoice := p.size*p.Engine.DPSize > 1 || p.Cluster.Scaling.Policy != fleet.None
+	return creditsHits && hasChoice && p.Engine.EnablePrefixCaching
+}

@@ -1,0 +1,106 @@
+package fleetcmd
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// dynamoFrontend follows router_args.py and kv_router_args.py in dynamo/common/configuration/groups of NVIDIA Dynamo.
+var dynamoFrontend = &routerProgram{
+	name: "Dynamo's frontend", starts: []string{"dynamo.frontend"}, flag: "router-mode", policy: "round-robin",
+	modes: map[string]string{
+		"round-robin": "round_robin", "random": "random", "kv": "kv_router", "power-of-two": "power_of_two", "least-loaded": "least_loaded",
+	},
+	unmodelled: strings.Fields(`router- load-aware kv-overlap- kv-cache-block-size active- admission-control enforce-disagg
+		use-remote-indexer serve-indexer shared-cache- aic-`),
+	renamedFlags: map[string]string{
+		"kv-events":               "router-kv-events",
+		"durable-kv-events":       "router-durable-kv-events",
+		"track-active-blocks":     "router-track-active-blocks",
+		"track-output-blocks":     "router-track-output-blocks",
+		"assume-kv-reuse":         "router-assume-kv-reuse",
+		"kv-overlap-score-weight": "router-kv-overlap-score-weight",
+	},
+	toggleDefaults: map[string]bool{
+		"router-kv-events": true, "router-track-active-blocks": true, "router-track-prefill-tokens": true, "router-assume-kv-reuse": true,
+		"router-durable-kv-events": false, "router-replica-sync": false, "router-track-output-blocks": false, "router-reset-states": false,
+		"load-aware": false, "enforce-disagg": false, "use-remote-indexer": false, "serve-indexer": false,
+	},
+}
+
+// irregularVariables holds the flags of the variables that break the rule that DYN_A_B stands for --a-b.
+var irregularVariables = map[string]string{
+	"DYN_ROUTER_USE_KV_EVENTS": "router-kv-events",
+	"DYN_ROUTER_LOAD_AWARE":    "load-aware",
+	"DYN_OVERLAP_SCORE_WEIGHT": "router-kv-overlap-score-weight",
+}
+
+// parseDynamo reads the variables of Dynamo's frontend as flags, and then its arguments, which override them.
+func (r *Router) parseDynamo(variables map[string][]script.Word, args []script.Word) {
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		r.parse(dynamoFlagOf(name, script.Join(variables[name]...)))
+	}
+	r.parse(args)
+
+	if r.has("load-aware") && r.flags["load-aware"] == nil {
+		r.applyLoadAwarePreset()
+	}
+}
+
+// dynamoFlagOf returns the arguments that a variable stands for, or nil if it does not concern the router.
+func dynamoFlagOf(variable string, value script.Word) []script.Word {
+	suffix, isOfDynamo := strings.CutPrefix(variable, "DYN_")
+	regularFlag := strings.ToLower(strings.ReplaceAll(suffix, "_", "-"))
+	flag := cmp.Or(irregularVariables[variable], regularFlag)
+	if !isOfDynamo || !dynamoFrontend.affectsResults(flag) {
+		return nil
+	}
+
+	_, isToggle := dynamoFrontend.toggleDefaults[flag]
+	if !isToggle || script.Variables(value.Text()) != nil {
+		return []script.Word{script.Plain("--" + flag), value}
+	}
+
+	isOn := slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(value.Text())) // env_or_default
+	if !isOn {
+		flag = "no-" + flag
+	}
+	return []script.Word{script.Plain("--" + flag)}
+}
+
+// applyLoadAwarePreset replaces --load-aware by the flags that it overrides (_LOAD_AWARE_KWARG_OVERRIDES).
+func (r *Router) applyLoadAwarePreset() {
+	const preset = `--router-mode=kv --router-kv-overlap-score-credit=0 --no-router-assume-kv-reuse
+		--router-track-active-blocks --router-track-prefill-tokens`
+
+	delete(r.flags, "load-aware")
+	for flag := range strings.FieldsSeq(preset) {
+		r.parse([]script.Word{script.Plain(flag)})
+	}
+}
+
+// IsDynamo reports whether the router is Dynamo's frontend, whose flags may come from variables.
+func (r *Router) IsDynamo() bool { return r.program == dynamoFrontend }
+
+// IgnoresKVEvents reports whether the router, which may be nil, is told to do without its workers' KV events.
+func (r *Router) IgnoresKVEvents() bool { return r != nil && r.has("no-router-kv-events") }
+
+// HiddenFlags names the unknown variables that stand where Dynamo's frontend expects a flag.
+func (r *Router) HiddenFlags() (variables []string) {
+	if !r.IsDynamo() {
+		return nil
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
+		words := r.flags[name]
+		if name != "" && words != nil { // a flag has at most one value
+			words = words[1:]
+		}
+		variables = append(variables, script.Variables(script.Join(words...).Text())...)
+	}
+	return variables
+}

@@ -1,0 +1,75 @@
+package manifest
+
+import (
+	"cmp"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// dynamoComponent returns the type and the main container of a component of NVIDIA Dynamo's operator, in the schema
+// v1alpha1 or v1beta1. A component without a main container stands for it. Other places have no type.
+func (p *place) dynamoComponent() (componentType string, main node) {
+	if alphaType := p.get("componentType").text(); alphaType != "" {
+		if main := p.get("extraPodSpec", "mainContainer"); main.isMapping() {
+			return alphaType, main
+		}
+		return alphaType, p.node
+	}
+
+	isInGraph := p.object.kind == "DynamoGraphDeployment" && p.key == "components"
+	standsAlone := p.object.kind == "DynamoComponentDeployment" && p.key == "spec"
+	if !isInGraph && !standsAlone {
+		return "", node{}
+	}
+	for _, container := range p.get("podTemplate", "spec", "containers").items() {
+		if container.get("name").text() == "main" {
+			main = container
+		}
+	}
+	return p.get("type").text(), cmp.Or(main, p.node)
+}
+
+// runsUnnamed reports whether a place is the main container of a component of some type, and does not name the
+// program of that type.
+func (p *place) runsUnnamed(componentType string, program *regexp.Regexp) bool {
+	for around := range p.outwards {
+		if foundType, main := around.dynamoComponent(); foundType != "" {
+			return foundType == componentType && main.yaml == p.yaml && !p.matches(program)
+		}
+	}
+	return false
+}
+
+var frontendProgram = regexp.MustCompile(`(^|\s|-m)dynamo\.frontend(\s|$)`)
+
+// isFrontend reports whether a place is the container of a frontend that leaves its program to the operator.
+func isFrontend(p *place) bool {
+	args := p.get("args").items()
+	hasOnlyFlags := args == nil || strings.HasPrefix(args[0].text(), "--")
+	return hasOnlyFlags && p.get("command").items() == nil && p.runsUnnamed("frontend", frontendProgram)
+}
+
+// dynamoImage matches NVIDIA's images of a release, also in another registry.
+var dynamoImage = regexp.MustCompile(`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):v?(\d+)\.(\d+)`)
+
+// dynamoVersion is a release of Dynamo. It is zero if that is unknown.
+type dynamoVersion struct{ major, minor int }
+
+// dynamoVersion returns the release in the tag of the container's image.
+func (c *container) dynamoVersion() (v dynamoVersion) {
+	if match := dynamoImage.FindStringSubmatch(c.filled(c.get("image"))); match != nil {
+		v.major, _ = strconv.Atoi(match[1])
+		v.minor, _ = strconv.Atoi(match[2])
+	}
+	return v
+}
+
+func (v dynamoVersion) isKnown() bool { return v != dynamoVersion{} }
+
+// isBefore reports whether the release is known to be older than another.
+func (v dynamoVersion) isBefore(major, minor int) bool {
+	return v.isKnown() && cmp.Or(v.major-major, v.minor-minor) < 0
+}
+
+func (v dynamoVersion) String() string { return strconv.Itoa(v.major) + "." + strconv.Itoa(v.minor) }

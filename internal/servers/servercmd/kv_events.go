@@ -1,0 +1,30 @@
+package servercmd
+
+import (
+	"regexp"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// eventsEnabled matches what turns on the KV events of each engine in its KVEventsConfig.
+var eventsEnabled = map[*server]*regexp.Regexp{
+	vllm:   regexp.MustCompile(`(?i)enable.kv.cache.events\W*(true|1)`),
+	sglang: regexp.MustCompile(`publisher\W*zmq`),
+}
+
+// LacksKVEvents reports whether the server is a worker of Dynamo that is known not to be told to publish KV events.
+func (c *Command) LacksKVEvents() bool {
+	hasUnreadFile := c.restored && c.values["config"] != ""
+	if !c.IsDynamo() || eventsEnabled[c.server] == nil || hasUnreadFile {
+		return false
+	}
+
+	// The object may be given as a whole or by fields, and need not be valid JSON before its variables are filled in.
+	config := c.values[eventsFlag]
+	for _, a := range c.arguments {
+		if a.Name == eventsFlag+".enable_kv_cache_events" {
+			config = a.Name + "=" + a.Value.Text()
+		}
+	}
+	return !script.IsUnknown(config) && !eventsEnabled[c.server].MatchString(config)
+}
