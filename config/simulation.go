@@ -43,7 +43,8 @@ type Options struct {
 	// PolicyLog, if set, receives the error output of the policy program. Otherwise errors quote its end.
 	PolicyLog io.Writer
 
-	task func(startMs float64, good bool) // see [run.Options]
+	predictionDir string                           // set for the prediction of a replay: the folder in which it ends up
+	task          func(startMs float64, good bool) // see [run.Options]
 }
 
 // Result is the outcome of a run.
@@ -141,6 +142,10 @@ func Prepare(ctx context.Context, c *Config, o Options) (*Simulation, error) {
 func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	c := s.config
 	plan, options, err := s.folder.begin(c, o)
+	if err == nil && o.predictionDir != "" {
+		c.Output.Dir = &o.predictionDir
+		startCold(plan, s.trace)
+	}
 	if err == nil && s.trace == nil {
 		s.trace, err = c.openTrace()
 	} else if err == nil {

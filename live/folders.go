@@ -24,8 +24,9 @@ type folders struct {
 	kept    map[int]*Repetition // complete repetitions of a resumed run
 	attempt string              // makes a resumed run's cache salts unique
 
-	mu   sync.Mutex    // any goroutine may abort
-	open *rundir.Draft // the incomplete files of the current repetition
+	mu            sync.Mutex    // any goroutine may abort
+	open          *rundir.Draft // the incomplete files of the current repetition
+	predictionDir string        // "" unless this replay writes a prediction
 }
 
 // newFolders checks that all repetitions can be written, and starts the first.
@@ -73,7 +74,7 @@ func (f *folders) check(repetitions int, overwrite bool) error {
 		return err
 	}
 	for _, e := range entries {
-		if !rundir.IsRepetition(e) {
+		if !rundir.IsRepetition(e) && e.Name() != rundir.PredictionFolder {
 			return fmt.Errorf("%s: holds %s: want a new folder, an empty one or a run folder of several repetitions", f.dir, e.Name())
 		}
 		if _, err := rundir.Create(filepath.Join(f.dir, e.Name()), overwrite); err != nil {
@@ -106,6 +107,14 @@ func (f *folders) begin(repetition int) (d *rundir.Draft, err error) {
 	}
 	f.open = d
 	return d, err
+}
+
+// beginPrediction returns the folder for the simulation of the replay's work.
+func (f *folders) beginPrediction() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.predictionDir = filepath.Join(f.dir, rundir.PredictionFolder)
+	return f.predictionDir
 }
 
 // finished reports whether a result is good enough to replace an earlier run. All repetitions must have run to their
@@ -151,6 +160,9 @@ func (f *folders) conclude(r *Result, finished bool) error {
 func (f *folders) abort() (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.predictionDir != "" && rundir.Written(f.dir).IsZero() { // nothing was measured
+		_ = os.RemoveAll(f.predictionDir)
+	}
 	if f.open != nil {
 		err = f.open.Abort()
 	}

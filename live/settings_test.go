@@ -32,9 +32,9 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 // A pace that would have no effect is an error rather than silently ignored.
 func TestPacesAreRejectedWithRecordedTurns(t *testing.T) {
 	for _, c := range []struct{ tools, think, turns, want string }{
-		{PaceExecute, PaceRecorded, workload.TurnsRecorded, "tools: execute: want recorded with turns: recorded, where calls start at their recorded times regardless of dependencies"},
-		{PaceNone, PaceRecorded, workload.TurnsRecorded, "tools: none: want recorded with turns: recorded, where calls start at their recorded times regardless of dependencies"},
-		{PaceRecorded, PaceNone, workload.TurnsRecorded, "think: none: want recorded with turns: recorded, where calls start at their recorded times regardless of dependencies"},
+		{PaceExecute, PaceRecorded, workload.TurnsRecorded, "tools: execute: want recorded with turns: recorded, where calls start at their recorded times"},
+		{PaceNone, PaceRecorded, workload.TurnsRecorded, "arrival.tools: none: want recorded with turns: recorded, where calls start at their recorded times"},
+		{PaceRecorded, PaceNone, workload.TurnsRecorded, "arrival.think: none: want recorded with turns: recorded, where calls start at their recorded times"},
 		{PaceRecorded, PaceRecorded, workload.TurnsRecorded, ""},
 		{PaceExecute, PaceNone, workload.TurnsAfterPrevious, ""},
 	} {

@@ -69,6 +69,12 @@ func create(dir string, overwrite bool) (*Draft, error) {
 	var present, foreign []string
 	for _, e := range entries {
 		present = append(present, e.Name())
+		if isPrediction(e) {
+			if _, err := create(filepath.Join(dir, e.Name()), true); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if e.IsDir() || !isRunFile(e.Name()) && e.Name() != JournalFile {
 			foreign = append(foreign, e.Name())
 		}
@@ -213,7 +219,7 @@ func (d *Draft) checkUnchanged() error {
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
+	for _, e := range slices.DeleteFunc(entries, isPrediction) {
 		info, err := e.Info()
 		known := func(old os.FileInfo) bool { return os.SameFile(old, info) }
 		if err == nil && !isTemporary(e.Name()) && e.Name() != JournalFile && !slices.ContainsFunc(d.old, known) {

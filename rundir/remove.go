@@ -21,5 +21,10 @@ func Remove(dir string) error {
 			return err
 		}
 	}
+	if prediction := filepath.Join(dir, PredictionFolder); exists(prediction) {
+		if err := Remove(prediction); err != nil {
+			return err
+		}
+	}
 	return os.Remove(dir)
 }

@@ -31,6 +31,12 @@ func RepetitionDir(dir string, i int) string {
 // IsRepetition reports whether an entry is the folder of a repetition.
 func IsRepetition(e fs.DirEntry) bool { return e.IsDir() && repetitionName.MatchString(e.Name()) }
 
+// PredictionFolder is the subfolder in which a replay keeps the simulation of its work. It is replaced and
+// removed with that replay.
+const PredictionFolder = "prediction"
+
+func isPrediction(e fs.DirEntry) bool { return e.IsDir() && e.Name() == PredictionFolder }
+
 // Entries lists a folder of results, without a run that [Beside] had to put inside it.
 func Entries(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
@@ -164,7 +170,7 @@ func empty(dir string) error {
 	}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); IsRepetition(e) {
+		if path := filepath.Join(dir, e.Name()); IsRepetition(e) || isPrediction(e) {
 			err = errors.Join(err, Remove(path))
 		} else if isRunFile(e.Name()) || e.Name() == JournalFile {
 			err = errors.Join(err, os.Remove(path))

@@ -1,6 +1,10 @@
 package workload
 
-import "github.com/reprise-sim/reprise/metrics"
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/metrics"
+)
 
 // Reason explains why calls were not released.
 type Reason = metrics.Reason
@@ -36,8 +40,9 @@ func (d *Driver) NotReleased() map[Reason]int64 {
 	if d.callsBeforeResume > 0 {
 		left[metrics.BeforeSnapshot] = int64(d.callsBeforeResume)
 	}
-	if rest := d.counts.InTrace - d.counts.Offered - d.counts.Skipped - d.callsBeforeResume; rest > 0 && d.stopped != "" {
-		left[d.stopped] += int64(rest)
+	reason := cmp.Or(d.stopped, d.startsEnded)
+	if rest := d.counts.InTrace - d.counts.Offered - d.counts.Skipped - d.callsBeforeResume; rest > 0 && reason != "" {
+		left[reason] += int64(rest)
 	}
 	return left
 }

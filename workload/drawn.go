@@ -36,7 +36,6 @@ func (s Settings) checkDrawn(p *setting.Problems) {
 	}
 	if s.Capped() {
 		const want = "nothing with sampled arrivals"
-		p.Check(s.Profile == nil, "profile", "set", want)
 		p.Check(s.SnapshotSeed == nil, "snapshot_seed", "set", want)
 		p.Check(s.IdleCaps == nil || s.IdleCaps.GlobalS == nil, "idle_caps.global_s", "set", want)
 	}

@@ -160,7 +160,6 @@ func (m *meter) judgeDrain(l *metrics.Load, s *metrics.Summary) (found metrics.F
 // fillAdvice says how to keep the given number of slots busy.
 func (m *meter) fillAdvice(slots int) string {
 	d := m.driver
-	const profile = "a simulation's arrival.profile.duration_s or a replay's --duration"
 	r := d.trace.Report()
 	switch {
 	case d.stopped == Limit:
@@ -168,9 +167,9 @@ func (m *meter) fillAdvice(slots int) string {
 	case d.profile != nil || d.stopped != "":
 		return "let the run last longer"
 	case r.Independent && r.LastMs > r.FirstMs: // a log may not show what one user does
-		return "the trace ran out, and " + profile + " repeats it"
+		return "the trace ran out, and --duration repeats it"
 	}
-	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and %s for a fixed time", slots, profile)
+	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and --duration for a fixed time", slots)
 }
 
 // judgeProfile finds the signs that a run of fixed duration has not settled.

@@ -181,7 +181,7 @@ func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	case *l.WarmUpS < seconds(neededMs):
 		found.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
 			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs),
-			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a run of %s does (a simulation's arrival.profile.duration_s, or a replay's --duration)", human.Duration(neededMs/warmUpShare)))
+			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a --duration of %s does", human.Duration(neededMs/warmUpShare)))
 	default:
 		return all.correctForMix(l, s.Tasks)
 	}

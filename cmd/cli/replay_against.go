@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -64,11 +63,11 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 	dir, cleanUp := f.out, func() error { return nil }
 	abort.left = "interrupted: the same command with --resume keeps the complete repetitions"
 	if dir == "" { // the comparison reads run folders
-		dir, err = os.MkdirTemp("", "reprise-against-")
+		dir, cleanUp, err = newScratchFolder()
 		if err != nil {
 			return fail(err)
 		}
-		cleanUp, abort.left = func() error { return os.RemoveAll(dir) }, ""
+		abort.left = ""
 	}
 	defer cleanUp()
 	d := againstRun{replayFlags: f, cmd: cmd, abort: abort, dirs: [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")}}
@@ -77,6 +76,7 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 	}
 	abort.running.Store(true)
 	f.announce(cmd, bar, d.sides...)
+	f.announceLength(cmd)
 	results, err := live.Interleave(ctx, d.sides[0], d.sides[1])
 	bar.stop()
 	err = fail(err)

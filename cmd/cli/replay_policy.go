@@ -35,15 +35,26 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 	if flags.Changed("router") && f.settings.Router.Mode != routing.Program {
 		return errors.New("--router: want no --policy: the program is the router")
 	}
-	f.settings.Router.Mode = routing.Program
-	f.program, err = policy.Describe(f.policy.Command, f.policy.Timeout)
+
+	program, err := policy.Describe(f.policy.Command, f.policy.Timeout)
 	if err != nil {
 		return fmt.Errorf("--policy: %w", err)
 	}
+	if !program.Plays(policy.Router) && f.predicts(cmd) { // it serves only the prediction
+		return nil
+	}
+	f.program = program
+	f.settings.Router.Mode = routing.Program
+
 	section := struct {
 		Policy any `yaml:"policy" json:"policy"`
 	}{f.program.DefaultKeys()}
 	reading := keys.Read(&section, func(string) bool { return false })
+	for _, leaf := range f.base.Leaves() {
+		if _, isProgramKey := keys.Lookup(&section, leaf.Path); isProgramKey && strings.HasPrefix(leaf.Path, policyKeyPrefix) {
+			reading.Set(leaf.Path + "=" + string(leaf.Value))
+		}
+	}
 	for _, argument := range f.routerKeys {
 		if !strings.HasPrefix(argument, policyKeyPrefix) {
 			continue

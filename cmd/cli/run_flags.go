@@ -13,7 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// runFlags describe a simulation. The commands simulate, sweep and recommend share them.
+// runFlags describe a simulation. The commands simulate, sweep and recommend share them, and replay
+// has those of the workload.
 type runFlags struct {
 	trace      []string
 	out        string // each command adds the flag, and says what goes there
@@ -29,19 +30,25 @@ type runFlags struct {
 
 func (f *runFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.trace, "trace", nil, "trace `FILE`; repeatable (trace.path)")
-	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.StringVar(&f.unroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	complete(cmd, "on-unroutable", oneOf("refuse", "reject"))
-	complete(cmd, "set", settings(config.Defaults()))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 	f.keys.addSystem(cmd)
+	f.addWorkload(cmd)
+	f.failOn.add(cmd)
+}
+
+// addWorkload adds the flags that say what is sent, in a simulation or to real servers.
+func (f *runFlags) addWorkload(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.trace, "trace", nil, "trace `FILE`; repeatable (trace.path)")
+	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
+	complete(cmd, "set", settings(config.Defaults()))
 	f.keys.addLoad(cmd)
 	f.keys.addTraffic(cmd)
-	f.failOn.add(cmd)
 }
 
 // setupsOf replaces the folder of a run, or of a recommendation, by the file that holds its setup.

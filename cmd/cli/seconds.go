@@ -11,7 +11,7 @@ import (
 
 // longDurations are the flags for which a bare number can only mean seconds. For the
 // others, such as --retry-delay 500, it could be another unit.
-var longDurations = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true}
+var longDurations = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true, "measure": true}
 
 // bareDuration is a duration flag that handles a number without a unit.
 type bareDuration struct {

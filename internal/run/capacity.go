@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -52,13 +53,7 @@ func (s *Simulation) hasLastingRate() bool {
 	case s.options.CapacityCheck == IfBusy:
 		return p.Arrival.Rate != nil || p.Arrival.Mode == workload.ModeTrace && s.options.Variation.Copies > 1
 	}
-	return p.Arrival.Rate != nil && !s.endedByLimit()
-}
-
-// endedByLimit reports whether a limit on requests or time has kept calls from being sent.
-func (s *Simulation) endedByLimit() bool {
-	unsent := s.driver.NotReleased()
-	return unsent[metrics.Limit]+unsent[metrics.TimeCap] > 0
+	return p.Arrival.Rate != nil && !work.EndedByLimit(s.driver)
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
@@ -100,6 +95,9 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 		a.Speedup *= fillFactor
 	}
 	variation.SpanMs /= fillFactor
+	if profile := p.Arrival.Profile; profile != nil {
+		p.Arrival.Profile = &workload.Profile{DurationS: new(*profile.DurationS / fillFactor)}
+	}
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
 	wanted := max(leastFullCalls, min(fullServices*inService, mostFullCalls))
 	if p.Assumed == nil {
@@ -118,6 +116,7 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 		}
 		return fillFactor * share, calls, nil
 	}
+	p.Arrival.Profile = nil
 	rate := *summary.Load.Rate
 	totalS := max(wanted, leastAssumedFull) / (fillFactor * rate)
 	warmUpS := max(totalS/4, summary.Measured.StartMs/1000)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -71,7 +72,7 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 
 // traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
 // to act on.
-func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
+func traceFindings(p *Plan, prepared *work.Prepared, t trace.Trace, found *metrics.Findings) error {
 	a := &p.Arrival
 	timed := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	if p.MayFindMoreHits(t) {
@@ -82,9 +83,9 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 		found.Join(evenArrivals(t)...)
 	}
 	imageSettings(p, t.Report(), found)
-	copied, err := workload.CopyFindings(t, *a)
-	found.Join(copied...)
-	if err := cmp.Or(err, arrivalFindings(a, t, found), fieldFindings(p, t, found)); err != nil {
+	ofWork, err := prepared.Findings()
+	found.Join(ofWork...)
+	if err := cmp.Or(err, fieldFindings(p, t, found)); err != nil {
 		return err
 	}
 	if LengthsOnly(t) && p.Cache.Remote() {
@@ -106,34 +107,6 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	})
 	for _, name := range classes {
 		found.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
-	}
-	return err
-}
-
-// arrivalFindings finds settings for the parts of tasks that the trace lacks.
-func arrivalFindings(a *workload.Settings, t trace.Trace, found *metrics.Findings) (err error) {
-	var tools, waits bool
-	if a.Tools != "" || a.Think != "" {
-		err = trace.Each(t, func(task *trace.Task) error {
-			for i := range task.Nodes {
-				n := &task.Nodes[i]
-				tools = tools || n.Kind == trace.Tool
-				waits = waits || n.Kind == trace.Think
-			}
-			return nil
-		})
-	}
-	for _, k := range []struct {
-		idle     bool
-		key, why string
-	}{
-		{a.Tools != "" && !tools, "tools", "this trace has no tools"},
-		{a.Think != "" && !waits, "think", "this trace has no waits"},
-		{a.Turns != workload.TurnsAfterPrevious && t.Report().Independent, "turns", "no request of this trace waits for another"},
-	} {
-		if k.idle {
-			found.Join(metrics.NoEffect("arrival."+k.key, k.why))
-		}
 	}
 	return err
 }

@@ -14,13 +14,18 @@ import (
 // reuse holds the tokens of history per ms that calls looked for in the cache, and those that they found.
 type reuse struct{ ageMs, wanted, found float64 }
 
+// StartsWarm reports whether sessions that began before a log may find their history cached.
+func (p *Plan) StartsWarm(t trace.Trace) bool {
+	asLogged := p.Assumed == nil && p.Arrival.Mode == workload.ModeTrace && p.Arrival.DrawnArrivals() == nil
+	return asLogged && !p.ColdStart && t.Report().OpeningMs > 0
+}
+
 // measureHistories decides which sessions that began before a log find their history cached. That depends on
 // the router and the caches, so the log's opening runs first with all of them cached, and shows how often
 // the later turns hit on this fleet (docs/design/logs.md 1).
 func (s *Simulation) measureHistories(ctx context.Context) error {
 	p := *s.given.plan
-	asLogged := p.Assumed == nil && p.Arrival.Mode == workload.ModeTrace && p.Arrival.DrawnArrivals() == nil
-	if !asLogged || s.options.history != nil || s.given.trace.Report().OpeningMs == 0 {
+	if !p.StartsWarm(s.given.trace) || s.options.history != nil {
 		return nil
 	}
 	spanMs := s.given.trace.Report().OpeningMs

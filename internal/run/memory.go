@@ -44,7 +44,7 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	if slots != nil && *slots > mostSlots {
 		return nil
 	}
-	if slots != nil && (a.Users != nil || a.Profile != nil) {
+	if slots != nil && !a.Capped() && (a.Users != nil || a.Profile != nil) {
 		need = float64(*slots) * (slotBytes + callBytes)
 		what = fmt.Sprintf("each of %s users or clients holds a request", human.Count(float64(*slots)))
 	}

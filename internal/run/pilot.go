@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -40,6 +41,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	}
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
 	p.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
+	p.Arrival.RampS = 0
 	p.Limits.Requests = new(max(leastCalls, int(rounds*slots)))
 	p.SLA = withoutTaskBounds(p.SLA)
 	if workload.CheckCopies(s.given.trace.Report(), p.Arrival, workload.Limits{}) != nil {
@@ -58,6 +60,30 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	}
 	later := arrivalsMs[len(arrivalsMs)/2:]
 	return slots * (later[len(later)-1] - later[0]) / 1000 / float64(len(later)), rejected / float64(len(arrivalsMs)) // Little's law
+}
+
+// applyPilot gives the run's own copy of a plan the results of [Simulation.measureTurn].
+func (p *Plan) applyPilot(turnS, rejected float64) {
+	p.Assumed.TurnS = turnS
+
+	// A rejected call takes no time, so a duration does not bound a loop of such calls.
+	const nearlyAll = 0.9
+	counted := workload.Limits{Requests: new(assumed.LeastClosedCalls(p.assumedSlots()))}
+	if rejected > nearlyAll && assumed.IsBenchmark(&p.Arrival, p.Window, counted) {
+		p.Limits.Requests = counted.Requests
+	}
+}
+
+// TurnS returns the simulated pace from which a closed loop of assumed traffic takes its window, or 0 for any other load.
+func TurnS(ctx context.Context, p *Plan, sample trace.Trace) (float64, error) {
+	if p.assumedSlots() == 0 {
+		return 0, nil
+	}
+	s, err := NewContext(ctx, p, sample, Options{rowsOnly: true})
+	if err != nil {
+		return 0, err
+	}
+	return s.plan.Assumed.TurnS, s.Close()
 }
 
 // withoutTaskBounds returns an SLA, which may be nil, for a run that is not judged. Policies may read its other bounds.
@@ -84,6 +110,7 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 	p.Assumed = new(*p.Assumed)
 	p.Assumed.Spread = 0
 	p.Arrival.Profile = nil
+	p.Arrival.RampS = 0
 	p.Window = metrics.Window{}
 	p.Limits = workload.Limits{Requests: new(int(rounds * slots))}
 	p.SLA = withoutTaskBounds(p.SLA)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -122,6 +123,15 @@ func (f *Folder) match(s *stored, earlier *record) error {
 
 // Resumes reports whether the folder holds loads of an earlier command.
 func (f *Folder) Resumes() bool { return f.loads != nil }
+
+// Begun returns the work with which a resumed sweep began, or nil.
+func (f *Folder) Begun() *work.Begun {
+	var dirs []string
+	for _, load := range f.loads {
+		dirs = append(dirs, load.dir)
+	}
+	return work.FindBegun(dirs...)
+}
 
 // Admit refuses a replay, that of dir, whose servers are not those of the other loads.
 func (f *Folder) Admit(info *rundir.Info, dir string) error {

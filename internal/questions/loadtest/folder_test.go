@@ -27,8 +27,9 @@ func checkError(t *testing.T, name string, err error, want string) {
 // replayOf returns the run that a replay of a load would store.
 func replayOf(t *testing.T, w *Work, load string) *rundir.Run {
 	t.Helper()
-	s, err := At(w.Settings, w.Axis, load)
-	must(t, err)
+	s := w.Settings
+	s.Run += "-" + load
+	s.Arrival.Concurrency = new(int(sweep.ParseLoad(load)))
 	settings, err := json.Marshal(s)
 	must(t, err)
 	return &rundir.Run{Info: rundir.Info{

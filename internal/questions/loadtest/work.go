@@ -1,6 +1,6 @@
 // Package loadtest keeps the measurements of a live sweep, which replays one trace at several loads.
 //
-// A [Work] says what is measured, and gives the settings of each load. A [Folder] holds a run for each
+// A [Work] says what is measured. A [Folder] holds a run for each
 // load, and never mixes the runs of two sweeps. The runs are the measurements: [Score] judges one, whether
 // it has just ended or an earlier version wrote it. The caller sends the replays.
 package loadtest
@@ -11,15 +11,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -62,21 +59,6 @@ func Reading(s config.Trace, t trace.Trace) map[string]string {
 
 // Flag returns the name of the flag that sets a load's key.
 func Flag(axis string) string { return strings.TrimPrefix(axis, "arrival.") }
-
-// At returns a copy of s with another load. s must have a load of that kind.
-func At(s live.Settings, axis, load string) (live.Settings, error) {
-	s = keys.Copy(s)
-	arrival := s.Arrival
-	reading := keys.Read(&arrival, func(string) bool { return false })
-	reading.SetBy("--vary", Flag(axis)+"="+load)
-	if axis == sweep.Rate && s.Process != nil {
-		s.Process.Rate = arrival.Rate
-	} else {
-		s.Arrival = arrival
-	}
-	s.Run += "-" + strconv.FormatFloat(sweep.ParseLoad(load), 'f', -1, 64) // the name is part of the cache salt
-	return s, reading.Err()
-}
 
 // Mismatch is a setting in which a sweep differs from the one that it was to resume.
 type Mismatch struct {
@@ -121,10 +103,9 @@ func (f facts) mismatch(earlier facts, dir string) error {
 // settingFacts leaves out the load, the share by which runs are judged, and the addresses: a server that
 // was restarted may have another.
 func settingFacts(s live.Settings, axis string) facts {
-	s, _ = At(s, axis, "1") // valid for every axis
 	f := facts{}
 	f.add("", s)
-	for _, key := range []string{"run", "workers", "sla.attain"} {
+	for _, key := range []string{axis, "process." + Flag(axis), "run", "workers", "sla.attain"} {
 		delete(f, key)
 	}
 	f["targets"] = fmt.Sprint(len(s.Targets), " of them")
@@ -151,7 +132,7 @@ func (w *Work) facts() facts {
 }
 
 // matchRun compares the work with a run of which only its run.json is known. That names the trace, but
-// not how it was read, and has the cache salt that the replay chose.
+// not how it was read, and has the cache salt and the think spread that the replay chose.
 func (w *Work) matchRun(run *rundir.Run) error {
 	earlier := live.Defaults() // for the settings that its version lacked
 	if err := json.Unmarshal(run.Info.Config, &earlier); err != nil {
@@ -159,6 +140,9 @@ func (w *Work) matchRun(run *rundir.Run) error {
 	}
 	if w.Settings.CacheSalt == live.Auto || earlier.CacheSalt == live.SaltNone {
 		earlier.CacheSalt = w.Settings.CacheSalt
+	}
+	if w.Settings.Arrival.ThinkSpread == nil {
+		earlier.Arrival.ThinkSpread = nil
 	}
 	is := settingFacts(w.Settings, w.Axis)
 	was := settingFacts(earlier, w.Axis)

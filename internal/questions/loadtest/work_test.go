@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -36,23 +35,6 @@ func newWork() *Work {
 		Axis: sweep.Concurrency, Settings: s, Reading: config.Defaults().Trace,
 		Files: []trace.File{{Digest: "sha256:1"}}, trace: rundir.Trace{Digest: "sha256:1"},
 	}
-}
-
-func TestEachLoadGetsItsOwnSettingsAndName(t *testing.T) {
-	s := newWork().Settings
-	got, err := At(s, sweep.Concurrency, "8")
-	must(t, err)
-	if *got.Arrival.Concurrency != 8 || got.Run != "run-8" || *s.Arrival.Concurrency != 1 {
-		t.Errorf("concurrency %d in %s, and %d in the original: want 8 in run-8, and 1", *got.Arrival.Concurrency, got.Run, *s.Arrival.Concurrency)
-	}
-	s.Process = &arrival.ProcessSettings{Rate: new(1.0)}
-	got, err = At(s, sweep.Rate, "2.50")
-	must(t, err)
-	if *got.Process.Rate != 2.5 || got.Arrival.Rate != nil || got.Run != "run-2.5" {
-		t.Errorf("%+v: want the rate 2.5 in the process alone, in run-2.5", got)
-	}
-	_, err = At(s, sweep.Concurrency, "many")
-	checkError(t, "a word for a load", err, "--vary")
 }
 
 func TestShortAnswersMissHoweverFastTheyCame(t *testing.T) {

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/internal/questions/loadtest"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// announceLength says how long the prepared replay will send, over all repetitions and sides.
+func (f *replayFlags) announceLength(cmd *cobra.Command) {
+	if f.quiet {
+		return
+	}
+	length, err := f.prepared.Length()
+	if err != nil { // the replay meets the same error
+		return
+	}
+
+	if f.predictedDir != "" && length.Bound != work.About {
+		predicted := readJSON(f.predictedDir, rundir.SummaryFile)
+		length.Ms = predicted.Get(summarykey.DurationMs).Num
+		length.Bound = work.About
+	}
+
+	runCount := f.settings.Repetitions
+	if f.against != nil {
+		runCount *= 2
+	}
+	remark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, runCount), f.prepared))
+}
+
+// announceLength says how long the loads that have not run yet will take. Of a search, only the first is known.
+func (l *liveSweep) announceLength(ctx context.Context) {
+	if l.quiet {
+		return
+	}
+	loads := l.grid[0].Values
+	scope := ""
+	if l.grid.Searches() {
+		loads = l.grid.At(1)[0].Values
+		scope = "the search tries several loads; at " + loadtest.Flag(l.work.Axis) + " 1, it is "
+	}
+
+	var lengths []work.Length
+	var lastWork *work.Prepared
+	for _, load := range loads {
+		if scope == "" && l.folder.Kept(load.Label) != nil {
+			continue
+		}
+		prepared, err := l.workAt(ctx, load.Label)
+		if err != nil { // the replay of that load meets the same error
+			continue
+		}
+		if length, err := prepared.Length(); err == nil {
+			lengths = append(lengths, length)
+			lastWork = prepared
+		}
+	}
+
+	if lastWork != nil {
+		remark(l.cmd.ErrOrStderr(), scope+describeLengths(lengths, lastWork))
+	}
+}
+
+// workAt prepares the work of one load without asking the servers for their context.
+func (l *liveSweep) workAt(ctx context.Context, load string) (*work.Prepared, error) {
+	f, err := l.replayAt(ctx, load)
+	if err != nil {
+		return nil, err
+	}
+	spec, err := f.origin.Complete(f.config.Plan().Work(l.trace), 0)
+	if err != nil {
+		return nil, err
+	}
+	return work.Prepare(spec)
+}
+
+// describeLengths says how long some runs of one kind of load take together, and which flag shortens them.
+func describeLengths(lengths []work.Length, prepared *work.Prepared) string {
+	var total work.Length
+	for _, length := range lengths {
+		total.Ms += length.Ms
+		total.Requests += length.Requests
+		total.Bound = max(total.Bound, length.Bound)
+	}
+
+	text := "sending"
+	if total.Requests > 0 {
+		text += " " + human.Plural(total.Requests, "request")
+	}
+	if len(lengths) > 1 {
+		text += fmt.Sprintf(" in %d runs", len(lengths))
+	}
+
+	switch {
+	case total.Ms > 0:
+		text += " for " + boundWords[total.Bound] + " " + human.Duration(total.Ms)
+	case total.Bound == work.About:
+		text += " at once"
+	default:
+		text += " at the servers' pace"
+	}
+
+	startsOverTime := work.IsOpenLoop(prepared.Arrival) && prepared.Played.Report().LastMs > prepared.Played.Report().FirstMs
+	if startsOverTime || prepared.Arrival.Profile != nil {
+		return text + "; --duration shortens it"
+	}
+	return text + "; --limit shortens it"
+}
+
+var boundWords = map[work.Bound]string{work.About: "about", work.AtLeast: "at least", work.AtMost: "up to"}

@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// predicts reports whether the replay first simulates its work on the fleet that the input describes.
+func (f *replayFlags) predicts(cmd *cobra.Command) bool {
+	return cmd.Name() == "replay" && f.against == nil && f.base.NamesFleet()
+}
+
+// recordingFolder returns a predictor that also sets f.predictedDir.
+func (f *replayFlags) recordingFolder(predict work.Predictor) work.Predictor {
+	return func(ctx context.Context, spec work.Spec, dir, finalDir string) error {
+		if err := predict(ctx, spec, dir, finalDir); err != nil {
+			// The error already names its keys and flags, so it is not wrapped.
+			return fmt.Errorf("the fleet cannot be simulated for the prediction: %v", err)
+		}
+		f.predictedDir = dir
+		return nil
+	}
+}
+
+// checkTargets refuses several targets that cannot stand for the simulated instances.
+func (f *replayFlags) checkTargets() error {
+	targets := len(f.settings.Targets)
+	pools := f.config.Plan().Pools
+	switch {
+	case targets <= 1:
+		return nil
+	case len(pools) > 1:
+		return fmt.Errorf("--target names %d servers, but the fleet has %d pools, between which a client cannot route; give only the URL of its gateway", targets, len(pools))
+	case targets != pools[0].Instances:
+		return fmt.Errorf("--target names %d servers, but the fleet has %s; name each of them or only their gateway, or add %s",
+			targets, human.Plural(pools[0].Instances, "instance"), f.flagsForPart(targets, pools[0].Instances))
+	}
+	return nil
+}
+
+// flagsForPart returns the flags that give some servers their part of a fleet's load.
+func (f *replayFlags) flagsForPart(servers, instances int) string {
+	fraction := float64(servers) / float64(instances)
+	partOf := func(count int) int { return int(math.Ceil(fraction * float64(count))) }
+	load := &f.config.Arrival
+	isGeneratedJob := f.config.Trace.Input != nil && assumed.IsJob(load)
+
+	flags := fmt.Sprint("--instances ", servers)
+	if !isGeneratedJob {
+		flags += fmt.Sprintf(" --scale %.4g", fraction**cmp.Or(load.Scale, new(1.0)))
+	} else if load.Concurrency != nil {
+		flags += fmt.Sprint(" --concurrency ", partOf(*load.Concurrency))
+	}
+	if limit := f.config.Limits.Requests; limit != nil {
+		flags += fmt.Sprint(" --limit ", partOf(*limit))
+	}
+	return flags
+}
+
+// predictionRemarks says what a single target stands for, and why the prediction is not what the input showed.
+func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
+	if f.predictedDir == "" {
+		return nil
+	}
+
+	plan := f.config.Plan()
+	if instances := plan.Pools[0].Instances; len(plan.Pools) > 1 {
+		remarks = append(remarks, "the target stands for the whole fleet, so it must be its gateway")
+	} else if instances > len(f.settings.Targets) {
+		remarks = append(remarks, fmt.Sprintf("the target stands for all %d instances; for one of them, add %s", instances, f.flagsForPart(1, instances)))
+	}
+
+	difference := f.differenceFromInput()
+	switch {
+	case plan.StartsWarm(t):
+		remarks = append(remarks, "the prediction starts cold, like the servers, and so differs from simulate's")
+	case difference != "":
+		remarks = append(remarks, difference)
+	}
+	return remarks
+}
+
+// differenceFromInput names the first figure in which the prediction differs from the run or the recommendation that
+// it repeats. It returns "" if they agree, or if the input holds no figures.
+func (f *replayFlags) differenceFromInput() string {
+	const roundingTolerance = 1e-6
+
+	stored := storedFigures(f.storedSetup)
+	predicted := readJSON(f.predictedDir, rundir.SummaryFile)
+	for _, key := range sortedKeys(stored) {
+		was := stored[key]
+		is := predicted.Get(key)
+		areKnown := was.Type == gjson.Number && is.Type == gjson.Number
+		if areKnown && math.Abs(is.Num-was.Num) > roundingTolerance*was.Num {
+			return fmt.Sprintf("the prediction differs from the figures stored in %s: %s is %.6g, not %.6g", filepath.Dir(f.storedSetup), key, is.Num, was.Num)
+		}
+	}
+	return ""
+}
+
+// storedFigures returns the main figures that lie beside the setup of a run or a recommendation, by their keys in a summary.
+func storedFigures(setup string) map[string]gjson.Result {
+	figures := map[string]gjson.Result{}
+	switch dir := filepath.Dir(setup); filepath.Base(setup) {
+	case rundir.InfoFile:
+		summary := readJSON(dir, rundir.SummaryFile)
+		for key, value := range summary.ForEach {
+			if strings.HasSuffix(key.Str, "_ms") || key.Str == summarykey.NumRequests {
+				figures[key.Str] = value
+			}
+		}
+	case study.ConfigFile:
+		latency := readJSON(dir, study.RecommendationFile).Get("best.latency")
+		percentile := strings.Replace(latency.Get("percentile").Str, "p50", "median", 1)
+		figures[percentile+"_ttft_ms"] = latency.Get("ttft_ms")
+		figures[percentile+"_tpot_ms"] = latency.Get("tpot_ms")
+		figures[percentile+"_e2e_latency_ms"] = latency.Get("e2e_ms")
+	}
+	return figures
+}
+
+// readJSON returns a file of a folder, or nothing if it cannot be read.
+func readJSON(dir, name string) gjson.Result {
+	text, _ := textfile.ReadFile(filepath.Join(dir, name))
+	return gjson.ParseBytes(text)
+}

@@ -1,0 +1,94 @@
+package work
+
+import (
+	"bufio"
+	"cmp"
+	"os"
+	"path/filepath"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Begun holds the choices with which a folder of replays began. A resumed folder keeps them, so that all its runs
+// do the same work even if the defaults have changed since.
+type Begun struct {
+	CacheSalt   string
+	ThinkSpread *float64
+	// Legacy marks a folder of version 0.10.0 or earlier. Its runs ignore recorded cache salts, and store no
+	// workload, which is how such a folder is recognized.
+	Legacy bool
+}
+
+// FindBegun reads the first replay in the given run folders, even a killed one. It returns nil if they hold none.
+// Damaged files are left to the code that resumes them.
+func FindBegun(dirs ...string) *Begun {
+	for _, dir := range dirs {
+		info := readInfo(dir)
+		if !info.Get("live").IsObject() {
+			continue
+		}
+
+		begun := &Begun{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
+		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
+			begun.ThinkSpread = &spread.Num
+		}
+		return begun
+	}
+	return nil
+}
+
+// readInfo returns a folder's run.json, or else the copy with which its journal starts.
+func readInfo(dir string) gjson.Result {
+	if text, err := textfile.ReadFile(filepath.Join(dir, rundir.InfoFile)); err == nil {
+		return gjson.ParseBytes(text)
+	}
+
+	journal, err := os.Open(filepath.Join(dir, rundir.JournalFile))
+	if err != nil {
+		return gjson.Result{}
+	}
+	defer journal.Close()
+
+	firstLine, _ := bufio.NewReader(journal).ReadBytes('\n')
+	return gjson.GetBytes(firstLine, "plan.Info")
+}
+
+// IsLegacy reports whether b, which may be nil, is a folder of version 0.10.0 or earlier.
+func (b *Begun) IsLegacy() bool { return b != nil && b.Legacy }
+
+// ThinkSpreadFor returns the think spread of users who repeat a trace, given the one that was asked for, if any.
+// b is nil for a new folder.
+func (b *Begun) ThinkSpreadFor(asked *float64) *float64 {
+	switch {
+	case b == nil:
+		return cmp.Or(asked, new(DefaultThinkSpread))
+	case asked == nil, *asked == 0 && b.ThinkSpread == nil:
+		return b.ThinkSpread
+	}
+	return asked
+}
+
+// Restore returns spec under the rules of the version that began the folder. b is nil for a new folder.
+func (b *Begun) Restore(spec Spec) Spec {
+	if !b.IsLegacy() {
+		return spec
+	}
+
+	// Those versions set the times of tools and waits before users joined a log's sessions.
+	paces := workload.Settings{Tools: spec.Arrival.Tools, Think: spec.Arrival.Think}
+	spec.Arrival.Tools = ""
+	spec.Arrival.Think = ""
+	spec.Scale = func(t trace.Trace, a workload.Settings) (trace.Trace, error) {
+		t, err := Scaled(t, a, spec.Limits, spec.Seed)
+		if err != nil {
+			return nil, err
+		}
+		return workload.Paced(t, paces, uint64(spec.Seed))
+	}
+	return spec
+}

@@ -1,0 +1,72 @@
+package work
+
+import (
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Findings returns what copies change about the trace, and names the settings that it gives nothing to act on.
+func (p *Prepared) Findings() (metrics.Findings, error) {
+	findings, err := workload.CopyFindings(p.Timed, p.Arrival)
+	if err != nil {
+		return nil, err
+	}
+
+	a := p.spec.Arrival
+	hasKind := map[trace.Kind]bool{}
+	if a.Tools != "" || a.Think != "" {
+		err = trace.Each(p.Played, func(task *trace.Task) error {
+			for i := range task.Nodes {
+				hasKind[task.Nodes[i].Kind] = true
+			}
+			return nil
+		})
+	}
+	if a.Tools != "" && !hasKind[trace.Tool] {
+		findings.Join(metrics.NoEffect("arrival.tools", "this trace has no tools"))
+	}
+	if a.Think != "" && !hasKind[trace.Think] {
+		findings.Join(metrics.NoEffect("arrival.think", "this trace has no waits"))
+	}
+
+	report := p.Timed.Report()
+	if a.Turns != workload.TurnsAfterPrevious && report.Independent {
+		findings.Join(metrics.NoEffect("arrival.turns", "no request of this trace waits for another"))
+	}
+	if a.IdleCaps != nil && p.Played.Report().Independent {
+		findings.Join(metrics.NoEffect("arrival.idle_caps", "no request of this trace waits for another"))
+	}
+	fillsDuration := a.Mode != workload.ModeTrace || (p.Generated != nil && a.Rate != nil)
+	if a.Profile != nil && !fillsDuration && report.LastMs <= traceTimeAtEnd(report, a) {
+		findings.Join(metrics.NoEffect("--duration", "all tasks start before its end, and an open loop does not repeat them"))
+	}
+	return findings, err
+}
+
+// DescribeGenerated restates the load of generated traffic in a summary that the driver has described, and says why
+// the run fell short of that load, if it did.
+func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary, interrupted bool) {
+	if p.Generated == nil {
+		return
+	}
+	p.Generated.Describe(&p.spec.Arrival, s)
+	if p.Arrival.RampS > 0 && assumed.HasClients(&p.Arrival) {
+		s.Load.Assumed.ClientsStart = "one after another"
+	}
+
+	ranToEnd := !interrupted && !EndedByLimit(driver)
+	if ranToEnd {
+		assumed.ExplainShortfall(s)
+	}
+	if ranToEnd || s.Load.Reached { // otherwise the driver has already blamed the early end
+		p.Generated.CheckWarmUp(&p.spec.Arrival, s)
+	}
+}
+
+// EndedByLimit reports whether a limit on requests or time has kept calls from being sent.
+func EndedByLimit(driver *workload.Driver) bool {
+	unsent := driver.NotReleased()
+	return unsent[metrics.Limit]+unsent[metrics.TimeCap] > 0
+}
