@@ -33,8 +33,11 @@
 //   - prompt, tokens: it starts with that call's messages or tokens.
 //   - quotes: it starts with a tool argument (a sub-agent), or contains an answer: 24 bytes as
 //     whole words, or 64 anywhere.
-//   - enclosed: it ran inside the wait that followed that call, which ended just after it.
-//   - order: it is next in its session. It also waits for the other branches that had ended.
+//   - enclosed: it ran while another conversation waited for its tools, and only timing connects them.
+//   - order: it is next in its task. It also waits for the other branches that had ended.
+//
+// A request that started well after those calls, but just after another conversation of its task ended, waits
+// for that one too. See docs/design/recording.md, section 3.
 //
 // # Sub-agents
 //
@@ -45,10 +48,9 @@
 // message of the second call quotes its answer. It is enough to quote the answer's result: its last string in
 // code or JSON, the text after "Answer:" or in such a tag, or the longest argument of its only tool call.
 //
-// A call waits for those of its agent's descendants whose answers it quotes, also in JSON, XML or
-// indented. If nobody quotes an answer, the call that has the result of the starting tool call waits
-// for it, or else the next one after a user message or after a tool that ended just after it, or else the
-// agent's last call. The sub-agent replaces that tool's run. A tool that only starts one stays a run.
+// A call waits for the calls of its task whose answers it quotes, also in JSON, XML or indented. If nobody
+// quotes a sub-agent's answer, the next call of the agent that asked waits for it. A tool's run keeps only the
+// time before and after its own calls. A tool that only starts a sub-agent stays a run.
 //
 // A pause before a user message is a wait, unless [Options.PauseTool] is set. A call that goes back to older
 // messages, as to summarize them, follows the conversation's latest call instead. A tool that starts during

@@ -83,11 +83,33 @@ var (
 // harness runs programs against a handler, and notes the graph that they make.
 type harness struct {
 	style
-	handler http.Handler
-	mu      sync.Mutex
-	task    trace.Task // of all jobs
-	names   []string
-	failure string
+	handler   http.Handler
+	mu        sync.Mutex
+	task      trace.Task // of all jobs
+	names     []string
+	failure   string
+	subAgents []subAgentRun
+}
+
+// subAgentRun holds the nodes and the times of a sub-agent that has finished.
+type subAgentRun struct {
+	asker, firstCall, lastCall int32
+	start, end                 time.Time
+}
+
+// acceptQueues adds to the harness's graph those recorded edges that no recorder could tell from a queue: a sub-agent's
+// start delay ended just after the answer of another sub-agent of the same call.
+func (h *harness) acceptQueues(isRecorded map[[2]string]bool) {
+	for _, late := range h.subAgents {
+		for _, early := range h.subAgents {
+			pause := late.start.Sub(early.end)
+			looksQueued := late.asker == early.asker && pause >= 0 && pause < 250*time.Millisecond
+			if looksQueued && isRecorded[[2]string{h.names[early.lastCall], h.names[late.firstCall]}] {
+				n := &h.task.Nodes[late.firstCall]
+				n.After = append(n.After, trace.Edge{From: early.lastCall})
+			}
+		}
+	}
 }
 
 func (h *harness) node(name string, after ...int32) int32 {
@@ -114,14 +136,23 @@ type run struct {
 func (h *harness) run(p *program, parent string, after ...int32) (answer string, last int32) {
 	r := &run{harness: h, session: rand.Text(), parent: parent, started: map[*program]func() (string, int32){}}
 	r.user(p.prompt)
-	for i := 0; ; i++ {
-		text, ids, response := r.call()
-		last = h.node(response, after...)
-		if i == len(p.turns) {
-			return text, last
-		}
-		after = r.turn(p.turns[i], ids, last)
+	start := time.Now()
+	text, ids, response := r.call()
+	first := h.node(response, after...)
+
+	last = first
+	for _, turn := range p.turns {
+		awaited := r.turn(turn, ids, last)
+		text, ids, response = r.call()
+		last = h.node(response, awaited...)
 	}
+
+	if len(after) > 0 {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.subAgents = append(h.subAgents, subAgentRun{after[0], first, last, start, time.Now()})
+	}
+	return text, last
 }
 
 // turn runs the actions of a call side by side, and returns the nodes for which the next call waits.
@@ -221,6 +252,11 @@ func (r *run) call() (text string, ids []string, response string) {
 		r.failure = a.Raw
 		r.mu.Unlock()
 	}
+	return r.addResponse(a)
+}
+
+// addResponse adds a whole response to the conversation, and returns what [run.call] does.
+func (r *run) addResponse(a gjson.Result) (text string, ids []string, response string) {
 	var calls gjson.Result
 	switch r.path {
 	case chatPath:
@@ -266,21 +302,29 @@ func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // recordJobs runs programs through the recorder. It returns the graph that they made, and the path of the trace.
 func recordJobs(t *testing.T, s style, jobs []*program) (h *harness, path string) {
-	path = filepath.Join(t.TempDir(), "t.jsonl")
 	m := &model{scripts: map[string][]step{}}
 	for _, p := range jobs {
 		p.scripts(m.scripts)
 	}
+	path = recordInVirtualTime(t, inMemory{m}, func(recorder http.Handler) {
+		h = &harness{style: s, handler: recorder}
+		h.jobs(jobs)
+	})
+	return h, path
+}
+
+// recordInVirtualTime runs an agent through the recorder, and returns the path of the trace.
+func recordInVirtualTime(t *testing.T, server http.RoundTripper, agent func(recorder http.Handler)) string {
+	path := filepath.Join(t.TempDir(), "t.jsonl")
 	synctest.Test(t, func(t *testing.T) {
 		r, err := record.New(record.Options{
-			Upstream: &url.URL{Scheme: "http", Host: "model.invalid"}, Transport: inMemory{m},
+			Upstream: &url.URL{Scheme: "http", Host: "model.invalid"}, Transport: server,
 			Journal: path + ".journal", Ask: record.AskNever, IDs: record.IDsAnswer,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		h = &harness{style: s, handler: r}
-		h.jobs(jobs)
+		agent(r)
 		if err := r.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -288,24 +332,38 @@ func recordJobs(t *testing.T, s style, jobs []*program) (h *harness, path string
 	if _, err := record.Finish(path+".journal", path, ""); err != nil {
 		t.Fatal(err)
 	}
-	return h, path
+	return path
 }
 
 // mismatch says how the recording of programs differs from what they did, or how playing it fails.
 func mismatch(t *testing.T, s style, jobs []*program) string {
+	return compareGraphs(t, s, jobs, false)
+}
+
+// compareGraphs is like mismatch. If mayLookQueued is set, it accepts the coincidence of [harness.acceptQueues].
+func compareGraphs(t *testing.T, s style, jobs []*program, mayLookQueued bool) string {
 	h, path := recordJobs(t, s, jobs)
 	responses := map[string]string{}
 	for _, row := range callRows(t, path) {
 		responses[row.Get("node").Str] = row.Get("response").Str
 	}
+
 	var got []string
+	isRecorded := map[[2]string]bool{}
 	tasks := tasksOf(t, path)
 	for _, task := range tasks {
 		var names []string
 		for _, n := range task.Nodes {
 			names = append(names, n.Name+responses[n.ID])
+			for _, e := range n.After {
+				isRecorded[[2]string{names[e.From], responses[n.ID]}] = true
+			}
 		}
 		got = append(got, dependencies(task, names)...)
+	}
+
+	if mayLookQueued {
+		h.acceptQueues(isRecorded)
 	}
 	want := dependencies(&h.task, h.names)
 	slices.Sort(got)
@@ -387,7 +445,7 @@ func TestDrawnAgentsKeepTheirGraph(t *testing.T) {
 		if rapid.Bool().Draw(rt, "two jobs") {
 			jobs = append(jobs, d.program(1))
 		}
-		if problem := mismatch(t, s, jobs); problem != "" {
+		if problem := compareGraphs(t, s, jobs, true); problem != "" {
 			rt.Fatal(problem)
 		}
 	})

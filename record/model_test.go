@@ -62,9 +62,22 @@ func (m *model) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
+	io.WriteString(w, strings.Join(streamOf(events), ""))
+}
+
+// streamOf returns the server-sent events of a response. Only those of chat completions have no type.
+func streamOf(events []object) (stream []string) {
 	for _, e := range events {
-		fmt.Fprintf(w, "event: %s\ndata: %s\n\n", e["type"], jsonOf(e))
+		text := "data: " + jsonOf(e) + "\n\n"
+		if e["type"] != nil {
+			text = fmt.Sprintf("event: %s\n%s", e["type"], text)
+		}
+		stream = append(stream, text)
 	}
+	if events[0]["type"] == nil {
+		stream = append(stream, "data: [DONE]\n\n")
+	}
+	return stream
 }
 
 func (m *model) step(body []byte) step {
@@ -112,16 +125,26 @@ func (a *answer) arguments(u use) string {
 	return strings.NewReplacer(a.agents...).Replace(jsonOf(u.args))
 }
 
-func (a *answer) chat() (object, []object) {
+func (a *answer) chat() (whole object, events []object) {
 	var calls []object
+	deltas := []object{{"role": "assistant", "content": a.says}}
 	for i, u := range a.uses {
-		calls = append(calls, object{"id": a.id(i), "type": "function", "function": object{"name": u.name, "arguments": a.arguments(u)}})
+		function := object{"name": u.name, "arguments": a.arguments(u)}
+		calls = append(calls, object{"id": a.id(i), "type": "function", "function": function})
+		deltas = append(deltas, object{"tool_calls": []object{{"index": i, "id": a.id(i), "type": "function", "function": function}}})
 	}
+
+	id := fmt.Sprint("chat_", a.number)
+	usage := object{"prompt_tokens": a.prompt, "completion_tokens": a.output(), "total_tokens": a.prompt + a.output()}
+	for _, delta := range deltas {
+		events = append(events, object{"id": id, "choices": []object{{"index": 0, "delta": delta}}})
+	}
+	events = append(events, object{"id": id, "choices": []object{{"index": 0, "delta": object{}, "finish_reason": "stop"}}, "usage": usage})
+
 	return object{
-		"id": fmt.Sprint("chat_", a.number), "object": "chat.completion", "created": 1, "model": "scripted",
+		"id": id, "object": "chat.completion", "created": 1, "model": "scripted", "usage": usage,
 		"choices": []object{{"index": 0, "message": object{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
-		"usage":   object{"prompt_tokens": a.prompt, "completion_tokens": a.output(), "total_tokens": a.prompt + a.output()},
-	}, nil
+	}, events
 }
 
 // messages streams each tool call's arguments in pieces of 7 bytes, which cut ids apart.

@@ -15,12 +15,15 @@ import (
 func anyJournal(t *rapid.T) *journal.Journal {
 	name := rapid.SampledFrom([]string{"", "a", "b", "c", "a/0"})
 	names := rapid.SliceOfN(name, 0, 2)
-	ms := func() float64 { return float64(rapid.IntRange(0, 20).Draw(t, "ms")) }
+	unitMs := rapid.SampledFrom([]float64{1, 60}).Draw(t, "unit")
+	hasHeaders := rapid.Bool().Draw(t, "headers")
+	ms := func() float64 { return unitMs * float64(rapid.IntRange(0, 20).Draw(t, "ms")) }
 	digest := rapid.Uint64Range(0, 4)
 	quote := rapid.Custom(func(t *rapid.T) journal.Quote {
 		return journal.Quote{Of: rapid.Int64Range(0, 8).Draw(t, "of"), Arg: name.Draw(t, "arg"), Result: name.Draw(t, "result")}
 	})
-	j := &journal.Journal{}
+	j := &journal.Journal{FromSpans: rapid.Bool().Draw(t, "spans")}
+	j.TraceIDs = map[string]bool{"a": j.FromSpans, "b": j.FromSpans}
 	calls := rapid.Int64Range(0, 8).Draw(t, "calls")
 	for seq := int64(1); seq <= calls; seq++ {
 		start := ms()
@@ -34,6 +37,12 @@ func anyJournal(t *rapid.T) *journal.Journal {
 				Quotes: rapid.SliceOfN(quote, 0, 2).Draw(t, "quotes"), System: journal.Shared{Digest: digest.Draw(t, "system")},
 				Tools: []journal.ToolCall{{ID: name.Draw(t, "tool"), Name: "f"}}, Base: seq - rapid.Int64Range(0, 2).Draw(t, "base"), Keep: rapid.IntRange(0, 2).Draw(t, "keep"),
 			},
+		}
+		c.Talk.Roles = rapid.SampledFrom([]string{"uat", "uau", "u"}).Draw(t, "roles")
+		c.Talk.Prompts = []uint64{digest.Draw(t, "prompt")}
+		c.Talk.Tools[0].Words = []uint64{digest.Draw(t, "word")}
+		if !hasHeaders {
+			c.Who = journal.Who{}
 		}
 		if rapid.Bool().Draw(t, "ids") {
 			c.IDs = &journal.IDs{

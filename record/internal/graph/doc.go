@@ -8,14 +8,15 @@
 // # Terms
 //
 //	item      a node of the future trace: a model call, a tool run or think time
-//	agent     one conversation, which continues across compactions of its history
 //	family    a session with its sub-agents; it becomes one task
-//	gap       the time between two calls of an agent, and what the agent waited for in it
-//	span      the time range of related calls without identifying HTTP headers
+//	input     a call whose output a request holds
+//	loose end a call that is nobody's input
+//	cause     a call for which another one waited, whether it is an input or not
+//	asker     the call on whose behalf a sub-agent or a tool runs
 //	preamble  the model, system prompt and tool definitions of a request
 //	opening   a prompt that extends no earlier call
 //	mark      an event that the agent reports itself, such as the start of a tool run
-//	placed    said of an item once its family and dependencies are known
+//	placed    said of an item once its family and its inputs are known
 //	open      said of an item for which nothing waits yet
 //	talk      a call's conversation in the journal; its Roles have a letter for each message: s, u, a or t (tool)
 //
@@ -26,15 +27,20 @@
 //	journal ─▶ collect the calls, and leave out failed and retried ones    build.go, tokens.go
 //	           read the marks that the agent sent                          marks.go
 //	           index what later calls will quote                           future.go
-//	           place each call, in the order of their starts:
+//	           read each call, in the order of their starts:
 //	               find its session and its task                           family.go
 //	               find the call that it continues                         follow.go, answers.go
 //	               or the call that started it as a sub-agent              origin.go
-//	               explain the gap before it                               gap.go, infer.go
-//	           adopt the sub-agents that only their timing reveals         enclosed.go
+//	               collect its inputs                                      inputs.go
+//	           gather the tasks that only their timing connects            gather.go
+//	           order each task: find the causes of its calls               order.go
+//	           fill the time that is left with tool runs and think time    fill.go
 //	           find what prompts without token ids share                   opening.go, shared.go, prefixes.go
 //	           keep the time of the calls that are left out                attempts.go
 //	Recording ◀ group the items into tasks, and say what is in doubt       nodes.go, doubt.go
+//
+// No call gets an inferred edge before its task is complete. The aim is that no fixed time in the trace contains the
+// time of a call, because another server could not change it there.
 //
 // An item depends only on items that were placed before it, so the graph has no cycle. The inference compares
 // digests, not texts, so it also works on a redacted journal. [Recording.Tasks] loads tokens and texts afterwards.
@@ -45,13 +51,13 @@
 // 900 ms with that argument as its prompt. Call C starts at 905 ms, repeats A's messages and adds the tool's result.
 //
 // A continues nothing, so it starts a family. B continues nothing either, but its prompt is A's argument, so it is
-// a sub-agent that starts 10 ms after A. C has the id of A's tool call, so it continues A. B explains the gap
-// between them, and C waits for B plus 5 ms. Without B, the gap would become a tool run of 805 ms, which no server
+// a sub-agent that starts 10 ms after A. C has the id of A's tool call, so it continues A. C also quotes B, so it
+// waits for B plus 5 ms. Without B, the time between A and C would become a tool run of 805 ms, which no server
 // could shorten.
 //
 // # Where a rule goes
 //
-// New evidence that one call continues another goes into index.predecessor, which tries the strongest first. A new
-// way to start a sub-agent goes into origin.go if its first call shows it, and into gap.go if only the parent's next
-// call does. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
+// New evidence that one call continues another goes into index.predecessor, which tries the strongest first. Other
+// evidence in a request goes into inputs.go, and evidence in the timing into order.go. Only fill.go makes edges of
+// them. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
 package graph

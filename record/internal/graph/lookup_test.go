@@ -48,22 +48,26 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
 		expect.Near(t, atMs, b.latestOrRunning(member(f, "a", atMs, 99)).start, want)
 		b.spawns["c"] = &journal.Mark{Parent: "a", Ms: atMs}
-		expect.Near(t, atMs, b.spawnedBy(member(f, "c", 90, 99)).start, want)
+		child := member(f, "c", 90, 99)
+		b.readInputs(child)
+		b.linkSpawn(child)
+		expect.Near(t, atMs, child.spawner.start, want)
 	}
 }
 
 func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
-	f := &family{longestMs: 51}
+	f := &family{}
 	f.calls = []*item{member(f, "a", 0, 50), member(f, "a", 10, 50), member(f, "b", 20, 60)}
 	it := member(f, "a", 60, 70)
-	expect.Near(t, "by order", newBuilder(&journal.Journal{}).latest(it).start, 10)
+	const inSession = `"who":{"session":"a"}`
+	r := built(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
+	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
 	tool := &item{after: []link{{from: f.calls[1]}}}
 	it.after = []link{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &item{}}}
 	expect.Near(t, "through a tool, the first of its session's last", it.followed().start, 10)
 	it.after = it.after[:1]
-	expect.Same(t, "else any dependency", fmt.Sprint(it.followed() == nil, it.dependency().start), "true 20")
-	expect.Same(t, "or none", f.calls[0].dependency() == nil, true)
+	expect.Same(t, "none of another session", it.followed() == nil, true)
 }
 
 func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
@@ -77,12 +81,12 @@ func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
 	f := &family{}
 	run := func(session string, startMs, endMs float64) *item {
 		it := member(f, session, startMs, endMs)
-		it.endMark = &journal.Mark{}
+		it.mark = &journal.Mark{}
 		return it
 	}
-	f.openTools = []*item{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), member(f, "a", 13, 13), run("a", 14, 30)}
-	f.openTools[5].open = false
-	runs := markedRuns(member(f, "a", 50, 60), member(f, "a", 10, 20))
+	order := taskOrder{markedRuns: []*item{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
+	order.markedRuns[4].open = false
+	runs := order.markedRunsBefore(member(f, "a", 50, 60), member(f, "a", 10, 20))
 	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].start), "1 10")
 }
 
@@ -133,7 +137,7 @@ func TestAnAnswerThatIsAwaitedStartsAnotherConversationOnlyInANewMessage(t *test
 		expect.Same(t, quote, built(callAt(0, 100, alone), quotes(200, `{"of":1}`), quotes(210, quote)).Calls[2].Evidence, want)
 	}
 	r := built(callAt(0, 100, alone), callAt(10, 110, alone), quotes(200, `{"of":1},{"of":1}`))
-	expect.Same(t, "two quotes of equal answers", waitsOf(r, "s3/0"), "s1/0+0 s2/0+90")
+	expect.Same(t, "two quotes of equal answers", waitsOf(r, "s3/0"), "s1/0+90 s2/0+90")
 	r = built(with(`"who":{"session":"a"}`, callAt(0, 100, alone)), with(`"who":{"task":"b"}`, quotes(200, `{"of":1}`)))
 	expect.Same(t, "a header names another task", r.Calls[1].Evidence, First)
 }
@@ -150,24 +154,7 @@ func TestOnlyAnOngoingConversationHearsAnAnswer(t *testing.T) {
 		later := itemAt(20, 30, fields)
 		later.order = 1
 		f := newFuture([]*item{speaker, later}, map[int64]*item{1: speaker})
-		expect.Same(t, fields, []bool{f.heardAfter(speaker, speaker), f.heardAfter(speaker, later)}, []bool{want, false})
-	}
-}
-
-func TestAConversationEndsUnlessALaterCallResumesIt(t *testing.T) {
-	first := itemAt(0, 10, `"response":"r","talk":{"next":2}`)
-	for fields, want := range map[string]string{
-		`"talk":{"chain":[1,9,3],"roles":"uau"}`: "true false",
-		`"talk":{"chain":[1,2,3],"roles":"uau"}`: "false true",
-		`"talk":{"chain":[2,3],"roles":"au"}`:    "false true",
-		`"talk":{"chain":[1],"roles":"uau"}`:     "true false",
-		`"who":{"previous":"r"}`:                 "false false",
-	} {
-		f := newFuture([]*item{first, itemAt(20, 30, fields)}, nil)
-		first.agent = &agent{delegates: true}
-		expect.Same(t, fields, fmt.Sprint(f.ends(first), f.idles(first)), want)
-		first.agent.delegates = false
-		expect.Same(t, "without sub-agents", f.idles(first), false)
+		expect.Same(t, fields, len(f.hearers[speaker.said()]) > 0, want)
 	}
 }
 
@@ -237,27 +224,16 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 }
 
 func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
-	for unnamed, want := range map[[2]bool]string{{true, true}: "true 9", {true, false}: "false 5", {false, true}: "false 5"} {
-		a, b := member(&family{unnamed: unnamed[0], longestMs: 5}, "a", 0, 1), member(&family{unnamed: unnamed[1], longestMs: 9}, "b", 0, 1)
+	for unnamed, want := range map[[2]bool]bool{{true, true}: true, {true, false}: false, {false, true}: false} {
+		a, b := member(&family{unnamed: unnamed[0]}, "a", 0, 1), member(&family{unnamed: unnamed[1]}, "b", 0, 1)
 		b.family.nodes = []*item{b}
 		newBuilder(&journal.Journal{}).unite([]*item{a, b})
-		expect.Same(t, unnamed, fmt.Sprint(a.family == b.family, a.family.longestMs), want)
+		expect.Same(t, unnamed, a.family == b.family, want)
 	}
-	f := newFamilies()
+	f := newFamilies(nil)
 	f.of("s1", "s2", "").nodes = []*item{{}}
 	name, of := f.anonymous("s1")
 	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.task, " ", of.unnamed), "s3 s2 false")
-}
-
-func TestAgentsUpToEightLevelsAboveGetAReport(t *testing.T) {
-	line := []*agent{{}}
-	for range 9 {
-		line = append(line, &agent{parent: line[len(line)-1]})
-	}
-	it := member(&family{}, "a", 0, 1)
-	it.agent = line[9]
-	newBuilder(&journal.Journal{}).announce(it)
-	expect.Same(t, "reports", []int{len(line[0].reports), len(line[1].reports), len(line[8].reports)}, "[0 1 1]")
 }
 
 func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
@@ -280,20 +256,6 @@ func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
 		}
 		expect.Same(t, c, built(calls...).Size.Tasks, c.tasks)
 	}
-}
-
-func TestASpanLiesBetweenTheCallsOfItsGapInTheOrderOfPlacement(t *testing.T) {
-	for placed, want := range map[[2]int]int{{2, 3}: 1, {1, 3}: 0, {2, 4}: 0} {
-		g := gapOf(100, 100)
-		g.it.placed = 4
-		s := &span{first: itemAt(100, 100, alone), start: 100, end: 100, placed: placed[1]}
-		s.first.placed = placed[0]
-		expect.Same(t, placed, len(enclosures([]*gap{g}, []*span{s})[g]), want)
-	}
-	outer, inner := gapOf(100, 1000), gapOf(100, 900)
-	s := &span{first: itemAt(110, 500, alone), start: 110, end: 500}
-	s.first.placed = 2
-	expect.Same(t, "the later of equally near gaps", len(enclosures([]*gap{outer, inner}, []*span{s})[inner]), 1)
 }
 
 func TestATaskOverlapsTheOneThatEndedLast(t *testing.T) {

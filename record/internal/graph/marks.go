@@ -13,7 +13,7 @@ import (
 // A mark is an event that the agent reports to the recorder: the start or end of a tool run, the identity of an
 // upcoming call (invocation), the start of a sub-agent (spawn), or a wait for others (join). Marks and headers refer to
 // items by name, and what they state wins over all inference. To place an item is to fix its family and its
-// dependencies.
+// stated dependencies.
 
 // marks turns the agent's tool marks into items and indexes the other marks for their calls.
 func (b *builder) marks() {
@@ -68,9 +68,8 @@ func (b *builder) note(format string, args ...any) {
 	}
 }
 
-// stated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name, and
-// reports whether any of them were found.
-func (b *builder) stated(it *item) bool {
+// linkStated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name.
+func (b *builder) linkStated(it *item) {
 	b.placeTools(it.start)
 	names := b.who(it).After
 	joins := b.joins[it.session]
@@ -79,13 +78,11 @@ func (b *builder) stated(it *item) bool {
 		joins = joins[1:]
 	}
 	b.joins[it.session] = joins
-	others := b.resolve(it, names)
-	if len(others) == 0 {
-		return false
+
+	if others := b.resolve(it, names); len(others) > 0 {
+		it.evidence = Stated
+		it.wait(false, others...)
 	}
-	it.evidence = Stated
-	it.wait(false, others...)
-	return true
 }
 
 // resolve looks up items by name. The name of a session means its last item.
@@ -200,11 +197,17 @@ func (b *builder) placeTool(it *item) {
 	} else {
 		it.family = b.families.of(it.session, m.Task, parent)
 	}
-	it.family.tools, it.family.openTools = append(it.family.tools, it), append(it.family.openTools, it)
+	it.family.tools = append(it.family.tools, it)
+	it.parentSession = b.families.parents[it.session]
+
 	if others := b.resolve(it, m.After); len(others) > 0 {
 		it.wait(false, others...)
 	} else if o := b.latestOrRunning(it); o != nil {
 		it.wait(true, o)
+	}
+	it.asker = it.source()
+	if it.asker != nil {
+		it.asker.hasMarkedRuns = true
 	}
 	b.put(it)
 }
@@ -231,23 +234,25 @@ func (b *builder) latestOrRunning(it *item) *item {
 	return nil
 }
 
-// spawnedBy returns the item that spawned a call's session, if this is the session's first call and
-// the agent sent a spawn mark.
-func (b *builder) spawnedBy(it *item) *item {
+// linkSpawn applies a spawn mark to the first call of its session. A mark that names a dependency settles the call's
+// edges. Any other says only that the parent's latest call is among its causes.
+func (b *builder) linkSpawn(it *item) {
 	s := b.spawns[it.session]
-	if s == nil || slices.ContainsFunc(it.family.calls, func(o *item) bool { return o.session == it.session }) {
-		return nil
+	if s == nil || b.counts[it.session] > 1 || it.evidence == Stated || !it.opensConversation() {
+		return
 	}
 	if others := b.resolve(it, s.After); len(others) > 0 {
-		return others[0]
+		it.evidence = Stated
+		it.wait(false, others[0])
+		return
 	}
-	var found *item
-	for _, o := range it.family.calls {
+
+	for _, o := range slices.Backward(it.family.calls) {
 		if o.session == s.Parent && o.start <= s.Ms {
-			found = o
+			it.spawner = o
+			return
 		}
 	}
-	return found
 }
 
 // finishTools places the tool runs after the last call. A run without an end mark takes no time.

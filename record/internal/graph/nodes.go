@@ -20,7 +20,7 @@ type Task struct {
 func (b *builder) group() {
 	r, byFamily := b.recording, map[*family][]*item{}
 	var families []*family
-	slices.SortFunc(b.items, func(a, b *item) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.placed, b.placed)) })
+	slices.SortStableFunc(b.items, func(a, b *item) int { return cmp.Or(cmp.Compare(a.start, b.start), byPlacement(a, b)) })
 	for _, it := range b.items {
 		if byFamily[it.family] == nil {
 			families = append(families, it.family)

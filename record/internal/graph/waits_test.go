@@ -16,15 +16,25 @@ import (
 func waitsOf(r *Recording, id string) string {
 	for _, it := range slices.Concat(r.tasks...) {
 		if it.id == id {
-			var all []string
-			for _, l := range it.after {
-				all = append(all, fmt.Sprint(l.from.id, "+", l.delayMs))
-			}
-			slices.Sort(all)
-			return strings.Join(all, " ")
+			return edgesOf(it)
 		}
 	}
 	return "no such node"
+}
+
+// edgesOf lists an item's edges. An inferred item that follows another agent's call has its own edges in brackets.
+func edgesOf(it *item) string {
+	var edges []string
+	for _, l := range it.after {
+		edge := fmt.Sprint(l.from.id, "+", l.delayMs)
+		isInferred := l.from.call == nil && l.from.mark == nil
+		if isInferred && slices.ContainsFunc(l.from.after, func(l link) bool { return l.from != it.continues }) {
+			edge += "[" + edgesOf(l.from) + "]"
+		}
+		edges = append(edges, edge)
+	}
+	slices.Sort(edges)
+	return strings.Join(edges, " ")
 }
 
 func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
@@ -84,17 +94,17 @@ func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
 		"it is not complete":        {calls{callAt(89, 900, helps)}, "s2/0", ""},
 		"a late launch":             {calls{callAt(200, 300, goesOn), callAt(10200, 10300, helps)}, "s2/0", "s1/0+10100"},
 		"too late for a launch":     {calls{callAt(200, 300, goesOn), callAt(10201, 10300, helps)}, "s2/0", ""},
-		"a tool call starts one":    {calls{callAt(110, 900, helps), callAt(120, 900, helps), callAt(5000, 5100, goesOn)}, "s3/0", ""},
-		"a notice":                  {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+0 s2/0+5000"},
-		"too late for a notice":     {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1/w+0"},
-		"the last chance":           {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+0 s2/0+5001"},
+		"a tool call starts one":    {calls{callAt(110, 900, helps), callAt(500, 900, helps), callAt(5000, 5100, goesOn)}, "s3/0", ""},
+		"a notice":                  {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5000 s2/0+5000"},
+		"a late notice":             {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5001 s2/0+5001"},
+		"the last chance":           {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+5001 s2/0+5001"},
 		"a quote comes later":       {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/2", "s1/1/w+0"},
-		"the call with that quote":  {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+0"},
-		"a result quotes it":        {calls{callAt(100, 900, alone), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s2/0+4100"},
+		"the call with that quote":  {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+7900"},
+		"a result quotes it":        {calls{callAt(100, 900, alone), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0[s2/0+0]"},
 		"it began before the gap":   {calls{callAt(99, 900, alone), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
 		"it has a task of its own":  {calls{with(`"who":{"task":"b"}`, callAt(100, 900, alone)), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
-		"a message quotes it":       {calls{callAt(100, 900, alone), with(inMessage, callAt(5000, 5100, nextTurn))}, "s1/1", "s2/0+4100"},
-		"it ends just before":       {calls{callAt(500, 1851, alone), callAt(2100, 2200, goesOn)}, "s1/1", "s2/0+249"},
+		"a message quotes it":       {calls{callAt(100, 900, alone), with(inMessage, callAt(5000, 5100, nextTurn))}, "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]"},
+		"it ends just before":       {calls{callAt(500, 1851, alone), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0~2+0[s2/0+0]"},
 		"it ends too early":         {calls{callAt(500, 1850, alone), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0+0"},
 		"an equal one did not fit":  {calls{callAt(500, 2000, alone), callAt(2100, 2200, goesOn), callAt(3000, 3100, alone)}, "s1/1", "s1/0/t0+0"},
 	} {
@@ -114,98 +124,19 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 	}
 }
 
-func gapOf(fromMs, toMs float64) *gap {
-	return &gap{before: itemAt(0, fromMs, ``), it: itemAt(toMs, toMs+1, ``)}
-}
-
-func TestAReactionTakesATenthOfTheGapWithinBounds(t *testing.T) {
-	for _, c := range [][3]float64{{400, 0, 100}, {2000, 1, 250}, {5000, 1, 500}, {20000, 1, 1000}, {5000, 5, 250}} {
-		expect.Near(t, c, gapOf(100, 100+c[0]).reactionMs(int(c[1])), c[2])
-	}
-	for waitedMs, want := range map[float64]float64{4600: 0, 4601: 4601} {
-		g := gapOf(100, 5100)
-		g.waitedMs = waitedMs
-		expect.Near(t, waitedMs, g.hiddenUntil(), want)
-	}
-}
-
-func TestSubAgentsStandForToolCallsOnlyIfThereAreEnough(t *testing.T) {
-	for agents, want := range map[int]string{1: "[0 1] 300 true", 2: "[] 300 false", 3: "[] 300 false"} {
-		b := newBuilder(&journal.Journal{})
-		g := &gap{before: itemAt(0, 100, `"talk":{"tools":[{"id":"a"},{"id":"b"}]}`), it: itemAt(400, 500, `"talk":{"answers":["a","b"]}`), results: []int{0, 1}}
-		b.standIn(g, []*item{itemAt(110, 300, ``), itemAt(110, 200, ``), itemAt(110, 250, ``)}[:agents]...)
-		expect.Same(t, agents, fmt.Sprint(g.results, g.waitedMs, g.unassigned), want)
-		expect.Same(t, "stand for the second", len(b.waits[toolCall{g.before, "b"}]), agents-1)
-	}
-}
-
 func TestAHiddenToolRunTakesTheMedianOfItsOtherRuns(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
 	for _, ms := range []float64{40, 10, 30, 20} {
 		b.items = append(b.items, &item{kind: trace.Tool, name: "ls", start: 5, end: 5 + ms})
 	}
 	hidden := func(name string, untilMs float64) *item {
-		b.items = append(b.items, &item{kind: trace.Tool, name: name, start: 100, end: 100, inferred: &toolUse{unseenMs: untilMs}})
+		b.items = append(b.items, &item{kind: trace.Tool, name: name, start: 100, end: 100, inferred: &toolUse{hiddenUntilMs: untilMs}})
 		return b.items[len(b.items)-1]
 	}
 	long, short, unknown := hidden("ls", 500), hidden("ls", 115), hidden("cat", 500)
-	b.estimateUnseen()
+	b.estimateHiddenRuns()
 	expect.Same(t, "ends", []float64{long.end, short.end, unknown.end}, "[120 115 100]")
 	expect.Says(t, "notes", b.recording.Notes, "the end of 3 tool runs is unknown")
-}
-
-func TestAGapWaitsForConversationsThatLeadUpToItsEnd(t *testing.T) {
-	for _, c := range []struct {
-		spans [][2]float64 // in a gap from 1 to 6 s, which ends just after one that is less than 500 ms away
-		want  string
-	}{
-		{[][2]float64{{3000, 5500}}, "[]"},
-		{[][2]float64{{1499, 2000}, {3000, 5501}}, "[1499 3000]"},
-		{[][2]float64{{1500, 2500}, {3000, 5501}}, "[3000]"},
-		{[][2]float64{{1500, 2501}, {3000, 5501}}, "[1500 3000]"},
-		{[][2]float64{{2501, 4000}, {3000, 5501}}, "[2501 3000]"},
-		{[][2]float64{{2000, 3001}, {3000, 5501}}, "[3000]"},
-		{[][2]float64{{2000, 3000}, {3000, 5501}}, "[2000 3000]"},
-	} {
-		var inside []*span
-		for i, s := range c.spans {
-			inside = append(inside, &span{first: &item{placed: i + 1}, start: s[0], end: s[1]})
-		}
-		var got []float64
-		for _, s := range gapOf(1000, 6000).awaits(inside) {
-			got = append(got, s.start)
-		}
-		expect.Same(t, c.spans, got, c.want)
-	}
-}
-
-func TestAConversationBelongsToTheNearestGapAroundIt(t *testing.T) {
-	for times, want := range map[[2]float64]string{{100, 150}: "1 0", {210, 500}: "0 1", {500, 990}: "1 0", {500, 1000}: "1 0", {500, 1001}: "0 1", {99, 150}: "0 0", {150, 1001}: "0 0"} {
-		a, b := gapOf(100, 1000), gapOf(200, 2000)
-		a.it.placed = 3
-		b.it.placed = 3
-		s := &span{first: itemAt(times[0], times[1], alone), start: times[0], end: times[1], placed: 2}
-		s.first.placed = 2
-		inside := enclosures([]*gap{b, a}, []*span{s})
-		expect.Same(t, times, fmt.Sprint(len(inside[a]), len(inside[b])), want)
-	}
-	withTools := func(system, tools int) *item {
-		return itemAt(0, 1, fmt.Sprintf(`"talk":{"system":{"digest":%d},"offered":{"digest":%d}}`, system, tools))
-	}
-	for c, want := range map[[4]int]bool{{1, 0, 1, 0}: true, {1, 0, 2, 0}: false, {1, 3, 2, 3}: true, {1, 3, 1, 4}: false} {
-		expect.Same(t, c, arePeers(withTools(c[0], c[1]), withTools(c[2], c[3])), want)
-	}
-}
-
-func TestANestedCallFollowsTheLastToEndAndThoseBesideIt(t *testing.T) {
-	calls := []*item{itemAt(0, 20, ``), itemAt(1, 21, ``), itemAt(20, 50, ``), itemAt(3, 51, ``)}
-	for startMs, want := range map[float64]string{50: "[1 20]", 19: "[7]"} {
-		var got []float64
-		for _, o := range lastEnded(calls, itemAt(startMs, 99, ``), itemAt(7, 8, ``)) {
-			got = append(got, o.start)
-		}
-		expect.Same(t, startMs, got, want)
-	}
 }
 
 func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) {
@@ -274,23 +205,6 @@ func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 	}
 }
 
-func TestWithoutEvidenceACallFollowsTheLastOfItsSessionOrParent(t *testing.T) {
-	in := func(session string, startMs, endMs float64) *item {
-		it := itemAt(startMs, endMs, ``)
-		it.session = session
-		return it
-	}
-	f := &family{longestMs: 60, calls: []*item{in("a", 0, 59), in("a", 10, 20), in("b", 30, 70), in("b", 40, 50), in("c", 60, 80), in("a", 70, 81)}}
-	b := newBuilder(&journal.Journal{})
-	b.families.parents["child"] = "b"
-	for session, want := range map[string]float64{"a": 59, "child": 70, "other": 80} {
-		it := in(session, 80, 90)
-		it.family = f
-		expect.Near(t, session, b.latest(it).end, want)
-	}
-	expect.Same(t, "since", []int{len(f.since(60)), len(f.since(61))}, "[2 1]")
-}
-
 func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 	type marks = []journal.Mark
 	run := func(startMs, endMs float64) marks {
@@ -305,12 +219,12 @@ func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 	}{
 		"a tool":                {run(110, 500), "next", "b/0+0 ls+0", "[]"},
 		"what started it":       {run(110, 500), "ls", "a/0+10", "[]"},
-		"one that still runs":   {run(110, 501), "next", "a/0+400 b/0+0", "[]"},
-		"a clock that jumps":    {run(110, 50), "next", "b/0+0 ls+390", "[]"},
+		"one that still runs":   {run(110, 501), "next", "a/0+400 b/0+400", "[]"},
+		"a clock that jumps":    {run(110, 50), "next", "b/0+390 ls+390", "[]"},
 		"a tool without an end": {run(110, 500)[:1], "ls", "a/0+10", "has no end"},
 		"an end without a tool": {run(110, 500)[1:], "a/0", "", "no run of that name"},
 		"a joined session":      {join(500, "b"), "next", "b/0+450", "[]"},
-		"a later join":          {join(501, "b"), "next", "a/0+400 b/0+0", "[]"},
+		"a later join":          {join(501, "b"), "next", "a/0+400 b/0+400", "[]"},
 		"an unknown name":       {join(500, "x"), "a/0", "", `"x", which is not in the recording`},
 		"another task":          {join(500, "c"), "a/0", "", `"c", which is in another task`},
 		"an invocation":         {marks{{Kind: journal.Invocation, Call: "next", Session: "a", After: []string{"b/0"}}}, "next", "b/0+450", "[]"},
@@ -325,14 +239,5 @@ func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 		r := Build(j)
 		expect.Same(t, name, waitsOf(r, c.id), c.want)
 		expect.Says(t, name, r.Notes, c.note)
-	}
-}
-
-func TestAnAgentIsAboveEightLevelsOfDescendants(t *testing.T) {
-	root := &agent{}
-	a := root
-	for depth := range 10 {
-		expect.Same(t, depth, root.above(a), 1 <= depth && depth <= 8)
-		a = &agent{parent: a}
 	}
 }

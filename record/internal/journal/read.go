@@ -22,8 +22,12 @@ type Journal struct {
 	Damage  linelog.Damage
 	Running bool     // its recorder is still writing
 	Notes   []string // warnings from its producer
-	Digest  string   // identifies the bytes
-	file    io.ReaderAt
+	// FromSpans is set if the journal was made of OpenTelemetry spans. TraceIDs then says which names of tasks are
+	// only trace ids, of which one job may have several.
+	FromSpans bool
+	TraceIDs  map[string]bool
+	Digest    string // identifies the bytes
+	file      io.ReaderAt
 }
 
 // Open indexes the journal at path. progress, if set, receives the share that has been read. The

@@ -1,0 +1,38 @@
+package graph
+
+import (
+	"slices"
+	"sort"
+)
+
+const (
+	// overheadMs is the time that an agent's own code may take for any step. A shorter time is evidence of nothing.
+	overheadMs = 50
+	// An agent needs at most quickReactionMs to go on after an answer, and up to slowReactionMs after a long wait.
+	quickReactionMs, slowReactionMs = 250, 1000
+)
+
+// reactionMs returns how near to the end of a wait an event must lie to count as its cause: a tenth of the wait, within
+// the limits of a reaction, and never more than a quarter.
+func reactionMs(waitMs float64) float64 {
+	return min(max(quickReactionMs, waitMs/10), slowReactionMs, waitMs/4)
+}
+
+// endsWait reports whether a wait from startMs to endMs was over just after the item had ended.
+func (it *item) endsWait(startMs, endMs float64) bool {
+	return it.end <= endMs && endMs-it.end < reactionMs(endMs-startMs)
+}
+
+func lastToEnd(items []*item) *item { return slices.MaxFunc(items, byEnd) }
+
+// startingFrom returns the calls that started at or after a time. The calls must be sorted by their starts.
+func startingFrom(calls []*item, ms float64) []*item {
+	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].start >= ms }):]
+}
+
+// startingNear returns up to maxAlike of such calls that started within distanceMs of a time.
+func startingNear(calls []*item, ms, distanceMs float64) []*item {
+	calls = startingFrom(calls, ms-distanceMs)
+	count := len(calls) - len(startingFrom(calls, ms+distanceMs))
+	return calls[:min(count, maxAlike)]
+}

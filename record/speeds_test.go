@@ -1,0 +1,227 @@
+package record_test
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tidwall/gjson"
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// serverSpeed gives a call's latency on a server, from that in the recording, which is 2 to 6 s.
+type serverSpeed func(recorded time.Duration) time.Duration
+
+var serverSpeeds = map[string]serverSpeed{
+	"the same":  func(d time.Duration) time.Duration { return d },
+	"a slow":    func(d time.Duration) time.Duration { return 4 * d },
+	"a fast":    func(d time.Duration) time.Duration { return d / 4 },
+	"a reverse": func(d time.Duration) time.Duration { return 8*time.Second - d }, // long and short calls trade places
+}
+
+// A drawn agent is recorded at one speed. At any other, its replay starts each call when the agent itself does.
+func TestAReplayStartsEachCallWhenTheAgentWould(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		client := clientStyle{
+			path:       rapid.SampledFrom([]string{chatPath, "/v1/messages", "/v1/responses"}).Draw(rt, "api"),
+			isStreamed: rapid.Bool().Draw(rt, "streamed"),
+			namesJob:   rapid.Bool().Draw(rt, "named"),
+		}
+		d := &workflowDrawer{T: rt, namesJob: client.namesJob}
+		job := d.job()
+
+		recorded := newWorld(client, serverSpeeds["the same"])
+		path := recordInVirtualTime(t, recorded, func(recorder http.Handler) { recorded.runJob(job, recorder) })
+
+		for name, speed := range serverSpeeds {
+			actual := newWorld(client, speed)
+			synctest.Test(t, func(*testing.T) { actual.runJob(job, nil) })
+			replayedMs := replayedStarts(t, path, actual.calls)
+
+			// A join keeps the agent's overhead only on the branch that ended last in the recording.
+			toleranceMs := float64(len(actual.calls)) * agentOverhead.Seconds() * 1000
+			for number, call := range actual.calls {
+				if ms, found := replayedMs[number]; !found || math.Abs(ms-call.startMs) > toleranceMs {
+					rt.Logf("on %s server, call %d starts at %v ms, and at %v ms in the replay", name, number, call.startMs, ms)
+					rt.Fatal(recordedGraph(t, path))
+				}
+			}
+		}
+	})
+}
+
+// recordedGraph describes the nodes of a trace, each call with its number.
+func recordedGraph(t *testing.T, path string) string {
+	var text strings.Builder
+	for _, task := range tasksOf(t, path) {
+		fmt.Fprintf(&text, "\ntask %s", task.ID)
+		for _, n := range task.Nodes {
+			fmt.Fprintf(&text, "\n%s #%d %v-%v after", n.ID, n.OutputTokens, n.Details.Recorded.StartMs, n.Details.Recorded.EndMs)
+			for _, e := range n.After {
+				fmt.Fprintf(&text, " %s+%v", task.Nodes[e.From].ID, e.DelayMs)
+			}
+		}
+	}
+	return text.String()
+}
+
+// replayedStarts runs a trace on the driver of replays and simulations, and returns the calls' starts by their numbers.
+func replayedStarts(t *testing.T, path string, calls map[int]servedCall) map[int]float64 {
+	recording, err := formats.Open([]string{path}, formats.Options{})
+	expect.NoError(t, err)
+	driver, err := workload.New(recording, workload.Defaults(), workload.Limits{})
+	expect.NoError(t, err)
+	defer driver.Close()
+
+	startsMs, endsByRow := map[int]float64{}, map[int32]float64{}
+	for !driver.Drained() {
+		nowMs := driver.Next()
+		for _, ms := range endsByRow {
+			nowMs = min(nowMs, ms)
+		}
+
+		for row, ms := range endsByRow {
+			if ms == nowMs {
+				driver.Done(row, workload.Outcome{Status: metrics.Completed}, nowMs)
+				delete(endsByRow, row)
+			}
+		}
+		for _, call := range driver.Release(nowMs, nil) {
+			number := int(call.Task.Nodes[call.Node].OutputTokens)
+			startsMs[number] = nowMs
+			endsByRow[call.Row] = nowMs + calls[number].latency.Seconds()*1000
+		}
+	}
+	return startsMs
+}
+
+type clientStyle struct {
+	path                 string
+	isStreamed, namesJob bool
+}
+
+// world is one run of a job against a scripted server.
+type world struct {
+	clientStyle
+	speed    serverSpeed
+	recorder http.Handler // nil if the run is not recorded
+	origin   time.Time    // the start of the first call
+
+	mu    sync.Mutex
+	calls map[int]servedCall // by a call's number, which is also its count of output tokens
+}
+
+type servedCall struct {
+	startMs float64
+	latency time.Duration
+	chunks  []string
+}
+
+// agentOverhead is the time that the agent's own code takes before each call.
+const agentOverhead = time.Millisecond
+
+func newWorld(client clientStyle, speed serverSpeed) *world {
+	return &world{clientStyle: client, speed: speed, calls: map[int]servedCall{}}
+}
+
+func (w *world) runJob(job workflow, recorder http.Handler) {
+	w.recorder = recorder
+	w.origin = time.Now().Add(agentOverhead)
+	job(w, "Do the job.")
+}
+
+// RoundTrip is the server. It spreads the chunks of a response over the call's latency.
+func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Method != http.MethodPost {
+		return inMemory{http.NotFoundHandler()}.RoundTrip(req)
+	}
+	request, _ := io.ReadAll(req.Body)
+	w.mu.Lock()
+	call := w.calls[int(gjson.GetBytes(request, "max_tokens").Int())]
+	w.mu.Unlock()
+
+	body, sender := io.Pipe()
+	go func() {
+		defer sender.Close()
+		start := time.Now()
+		for i, chunk := range call.chunks {
+			due := call.latency * time.Duration(i+1) / time.Duration(len(call.chunks))
+			time.Sleep(due - time.Since(start))
+			io.WriteString(sender, chunk)
+		}
+	}()
+
+	header := http.Header{"Content-Type": {"application/json"}}
+	if w.isStreamed {
+		header.Set("Content-Type", "text/event-stream")
+	}
+	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: body, ContentLength: -1, Request: req}, nil
+}
+
+// dialogue is one conversation of an agent in a world.
+type dialogue struct {
+	run
+	world  *world
+	system string
+}
+
+func (w *world) newDialogue(system, prompt string) *dialogue {
+	d := &dialogue{run: run{harness: &harness{style: style{path: w.path}}}, world: w, system: system}
+	d.user(prompt)
+	return d
+}
+
+// ask makes a call that the server answers with a step. It returns the ids of the step's tool calls.
+func (d *dialogue) ask(s step) []string {
+	time.Sleep(agentOverhead)
+	w := d.world
+	call := servedCall{startMs: time.Since(w.origin).Seconds() * 1000, latency: w.speed(s.takes)}
+	response, events := scriptedAPIs[w.path](&answer{step: s, number: int64(s.tokens), prompt: 10})
+	call.chunks = []string{jsonOf(response)}
+	if w.isStreamed && w.recorder != nil {
+		call.chunks = streamOf(events)
+	}
+	w.mu.Lock()
+	w.calls[s.tokens] = call
+	w.mu.Unlock()
+
+	if w.recorder == nil {
+		time.Sleep(call.latency)
+	} else {
+		w.recorder.ServeHTTP(httptest.NewRecorder(), d.request(s.tokens))
+	}
+	_, ids, _ := d.addResponse(gjson.Parse(jsonOf(response)))
+	return ids
+}
+
+func (d *dialogue) request(number int) *http.Request {
+	body := object{"model": "m", "stream": d.world.isStreamed, "max_tokens": number}
+	switch d.path {
+	case chatPath:
+		body["messages"] = append([]any{object{"role": "system", "content": d.system}}, d.messages...)
+	case "/v1/messages":
+		body["system"] = d.system
+		body["messages"] = d.messages
+	default:
+		body["instructions"] = d.system
+		body["input"] = d.messages
+	}
+
+	url := d.path
+	if d.world.namesJob {
+		url = "/s/job" + d.path
+	}
+	return httptest.NewRequest(http.MethodPost, url, strings.NewReader(jsonOf(body)))
+}
