@@ -144,7 +144,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	plan, options, err := s.folder.begin(c, o)
 	if err == nil && o.predictionDir != "" {
 		c.Output.Dir = &o.predictionDir
-		startCold(plan, s.trace)
+		markAsPrediction(plan, s.trace)
 	}
 	if err == nil && s.trace == nil {
 		s.trace, err = c.openTrace()

@@ -26,15 +26,20 @@ func RunTools(which func(*trace.Node) bool) Option {
 
 // LateFeedback lets [Driver.Done] and [Driver.Progress] report events in the past, as on a wall clock.
 // Dependent calls and the next task of a slot are then due from the time of the event, not of the
-// report.
+// report. It implies [RecordedWorkers].
 func LateFeedback() Option {
 	return func(d *Driver) {
 		d.lateFeedback = true
+		d.keepsWorkers = true
 		if s := d.slots(); s != nil {
 			s.lateFeedback = true
 		}
 	}
 }
+
+// RecordedWorkers runs a recording's unnamed tasks in a closed loop if they were recorded in one, as a live replay does.
+// It has no effect unless the tasks are to arrive as recorded.
+func RecordedWorkers() Option { return func(d *Driver) { d.keepsWorkers = true } }
 
 // RampSlots opens the slots of mode concurrency at equal intervals over the first overMs of the run.
 // It has no effect in mode trace.

@@ -25,10 +25,10 @@ func recordedCalls(startsMs, latenciesMs []float64) (tasks []*trace.Task) {
 	return tasks
 }
 
-// expectStarts checks when a simulation and a live replay start the calls, and whether they report a closed loop.
+// expectStarts checks when a live replay and its prediction start the calls, and whether they report a closed loop.
 func expectStarts(t *testing.T, recording trace.Trace, s workload.Settings, latenciesMs, wantMs []float64, isClosed bool) {
 	t.Helper()
-	for _, options := range [][]workload.Option{nil, {workload.LateFeedback()}} {
+	for _, options := range [][]workload.Option{{workload.RecordedWorkers()}, {workload.LateFeedback()}} {
 		d, err := workload.New(recording, s, workload.Limits{}, options...)
 		expect.NoError(t, err)
 

@@ -23,6 +23,7 @@ func writeMixInputs(t *testing.T) (dir string) {
 		"sessions.csv":   sessionLog(),
 		"under-way.csv":  gatewayRows[0] + strings.Join(gatewayRows[400:], ""),
 		"agents.jsonl":   agentsWithOneSystemPrompt(t, 0),
+		"workers.jsonl":  recordedWorkers(t),
 		"tenants.jsonl":  agentsWithOneSystemPrompt(t, 2),
 	}
 
@@ -118,6 +119,29 @@ func agentsWithOneSystemPrompt(t *testing.T, tenants int) string {
 
 			text += asJSONLine(t, call)
 			prompt = slices.Concat(prompt, answer, drawTokens(100))
+		}
+	}
+	return text
+}
+
+const (
+	workerCount   = 3
+	workerPauseMs = 400
+)
+
+// recordedWorkers returns a recording of unnamed calls that a pool of workers sent to a slow server.
+func recordedWorkers(t *testing.T) string {
+	const latencyMs = 5000
+
+	text := asJSONLine(t, map[string]any{"schema": "reprise.trace", "version": 1, "doubt": "they ran beside each other"})
+	for round := range 4 {
+		for worker := range workerCount {
+			startMs := round*(latencyMs+workerPauseMs) + 100*worker
+			text += asJSONLine(t, map[string]any{
+				"id": fmt.Sprint(round, "-", worker), "kind": "llm", "not_before_ms": startMs,
+				"input": map[string]any{"length": 200}, "output": map[string]any{"length": 10},
+				"recorded": map[string]any{"start_ms": startMs, "end_ms": startMs + latencyMs},
+			})
 		}
 	}
 	return text

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,6 +41,7 @@ var workloadMixes = []string{
 	"agents.jsonl",
 	"agents.jsonl --rate 2 --scale 2",
 	"tenants.jsonl",
+	"workers.jsonl",
 	mixRequests + " --rate 10 --limit 40",
 	mixRequests + " --concurrency 4 --limit 40",
 	mixConversations + " --rate 10 --window-after 1s --measure 3s",
@@ -93,8 +95,9 @@ func checkMix(t *testing.T, inputDir, mix string) {
 	inDir(t, dir, "simulate live --out again"+mixFleet)
 
 	rowsOf := func(run string) string { return textIn(t, filepath.Join(dir, run, "per_request.csv")) }
+	hasWorkers := mix == "workers.jsonl"
 	startsWarm := strings.HasPrefix(mix, "under-way.csv")
-	expect.Equal(t, "the prediction is the simulation", rowsOf("live/prediction") == rowsOf("simulated"), !startsWarm)
+	expect.Equal(t, "the prediction is the simulation", rowsOf("live/prediction") == rowsOf("simulated"), !startsWarm && !hasWorkers)
 	expect.Equal(t, "the replay's folder repeats the simulation", rowsOf("again") == rowsOf("simulated"), true)
 
 	predicted := requestsByID(t, filepath.Join(dir, "live/prediction"))
@@ -106,7 +109,12 @@ func checkMix(t *testing.T, inputDir, mix string) {
 		}
 	}
 
-	isClosedLoop := strings.Contains(mix, "--users") || strings.Contains(mix, "--concurrency")
+	if hasWorkers {
+		checkWorkers(t, "predicted", predicted)
+		checkWorkers(t, "measured", measured)
+	}
+
+	isClosedLoop := hasWorkers || strings.Contains(mix, "--users") || strings.Contains(mix, "--concurrency")
 	if isClosedLoop && strings.Contains(mix, "--duration") { // a faster server is sent more
 		expect.Equal(t, "most requests are common", 2*len(pairs) > min(len(predicted), len(measured)), true)
 	} else {
@@ -119,6 +127,24 @@ func checkMix(t *testing.T, inputDir, mix string) {
 			t.Errorf("%s is due at %v ms, but at %v ms in the prediction", pair.measured.Request, pair.measured.ArrivalMs, pair.predicted.ArrivalMs)
 		}
 	}
+}
+
+// checkWorkers checks that each of the later calls of [recordedWorkers] is due one pause after an end of its own.
+func checkWorkers(t *testing.T, run string, requests map[string]*rundir.Record) {
+	var dueMs []float64
+	for _, request := range requests {
+		dueMs = append(dueMs, request.ArrivalMs)
+	}
+
+	followedCalls := 0
+	for _, request := range requests {
+		i := slices.IndexFunc(dueMs, func(ms float64) bool { return math.Abs(ms-request.EndMs-workerPauseMs) < 0.01 })
+		if i >= 0 {
+			dueMs = slices.Delete(dueMs, i, i+1)
+			followedCalls++
+		}
+	}
+	expect.Equal(t, run+" calls that waited for a worker", followedCalls, len(requests)-workerCount)
 }
 
 func requestsByID(t *testing.T, dir string) map[string]*rundir.Record {

@@ -17,7 +17,7 @@ type reuse struct{ ageMs, wanted, found float64 }
 // StartsWarm reports whether sessions that began before a log may find their history cached.
 func (p *Plan) StartsWarm(t trace.Trace) bool {
 	asLogged := p.Assumed == nil && p.Arrival.Mode == workload.ModeTrace && p.Arrival.DrawnArrivals() == nil
-	return asLogged && !p.ColdStart && t.Report().OpeningMs > 0
+	return asLogged && !p.PredictsReplay && t.Report().OpeningMs > 0
 }
 
 // measureHistories decides which sessions that began before a log find their history cached. That depends on
