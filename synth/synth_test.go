@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -177,6 +178,10 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 			rt.Fatalf("streamed %+v, reported %+v", got, *want)
 		}
 	})
+}
+
+func TestCopiesKeepThePrefixHits(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) { copylaw.Check(t, generate(t, specs(rt))) })
 }
 
 func TestASpecIsReproducible(t *testing.T) {

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
@@ -32,6 +35,7 @@ func writeSamples(t *testing.T, dir string) {
 				t.Fatal(err)
 			}
 			checkWriters(t, tr)
+			checkCopies(t, tr)
 		})
 	}
 }
@@ -42,5 +46,16 @@ func TestEveryFormatIsInTheManual(t *testing.T) {
 		if !bytes.Contains(page, []byte("`"+name+"`")) {
 			t.Errorf("docs/traces.md lacks %s (%v)", name, err)
 		}
+	}
+}
+
+func TestCopiesOfTheExamplesKeepTheirHits(t *testing.T) {
+	slow.Skip(t)
+	for _, name := range []string{"agents.jsonl", "gateway.csv"} {
+		t.Run(name, func(t *testing.T) {
+			example, err := formats.Open([]string{filepath.Join("../../examples", name)}, formats.Options{})
+			expect.NoError(t, err)
+			expect.Equal(t, "it has hits", copylaw.Check(t, example) > 0, true)
+		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -35,9 +36,17 @@ func TestScenarios(t *testing.T) {
 			}
 			tracetest.Check(t, tr)
 			checkWriters(t, tr)
+			checkCopies(t, tr)
 			return tr.Header().Format + ", " + tracetest.Report(tr.Report()) + tracetest.Story(tracetest.Tasks(t, tr))
 		})
 	})
+}
+
+// checkCopies requires that copies keep the prefix hits. Text without tokens cannot be copied.
+func checkCopies(t *testing.T, tr trace.Trace) {
+	if !tr.Header().TextOnly {
+		copylaw.Check(t, tr)
+	}
 }
 
 // checkWriters requires that the native format keeps every task, that writing it again

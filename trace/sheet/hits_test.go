@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -253,5 +254,12 @@ func TestASurplusOfEarlySessionsIsUnderWayInTheOpposite(t *testing.T) {
 			}
 		}
 		expect.Equal(t, later, underWay, want)
+	}
+}
+
+func TestCopiesOfALogKeepItsHits(t *testing.T) {
+	const log = "timestamp,session_id,input_tokens,cached_tokens,output_tokens\n0,a,64,0,20\n1,b,70,32,1\n2,a,120,80,1"
+	for _, o := range []Options{{Sharing: SharingLogged}, {Sharing: SharingSessions}, {Sharing: SharingSessions, SharedPrefix: 32}} {
+		expect.Equal(t, o, copylaw.Check(t, mustRead(t, o, log)) > 0, true)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -128,5 +129,15 @@ func TestEachFieldOfAFileIsChecked(t *testing.T) {
 	} {
 		_, err := Read(strings.NewReader(strings.Replace(valid, c.from, c.to, 1)))
 		expect.Says(t, c, err, c.want)
+	}
+}
+
+func TestCopiesKeepTheHitsOfConversationsAndOfPrefixes(t *testing.T) {
+	for prefixes := range 3 {
+		traffic := Traffic{Prefixes: prefixes}
+		for i := range int64(30) {
+			traffic.requests = append(traffic.requests, request{atMs: 1000 * i, input: 200, output: 5, hits: 96})
+		}
+		expect.Equal(t, prefixes, copylaw.Check(t, traffic.Trace("")) > 0, true)
 	}
 }

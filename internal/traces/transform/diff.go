@@ -155,7 +155,7 @@ func (p *printer) lines(t *trace.Task) []string {
 		return nil
 	}
 	if numbers := map[uint64]uint64{}; p.renumber {
-		rewrite(t, sameName, func(_, _ int, l token.Leaf) token.Leaf {
+		rewrite(t, sameName, nil, func(_, _ int, l token.Leaf) token.Leaf {
 			l.Scope, l.BlockIDs = 0, mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
 				if _, ok := numbers[id]; !ok {
 					numbers[id] = uint64(len(numbers))

@@ -144,7 +144,7 @@ func (m *mixture) adopt(i int, t *trace.Task) {
 			return m.prefixes[i] + name
 		}
 		return name
-	}, func(_, _ int, l token.Leaf) token.Leaf { return l })
+	}, nil, func(_, _ int, l token.Leaf) token.Leaf { return l })
 }
 
 // reblock splits a call's new tokens into blocks of the mixture's size, with ids unique to trace i.

@@ -253,7 +253,7 @@ func (p *Pool) GivePreamblesContent() {
 			changed = true
 		}
 		if changed { // later prompts must begin with the new ones
-			rewrite(t, sameName, func(_, _ int, l token.Leaf) token.Leaf { return l })
+			rewrite(t, sameName, p.sharedStreams, func(_, _ int, l token.Leaf) token.Leaf { return l })
 		}
 	}
 }

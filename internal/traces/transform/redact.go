@@ -46,7 +46,7 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 			}
 		}
 		if salt != "" {
-			rewrite(task, sameName, c.leaf)
+			rewrite(task, sameName, nil, c.leaf)
 		}
 		return true
 	}), nil

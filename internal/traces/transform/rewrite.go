@@ -17,8 +17,10 @@ import (
 // rewrite gives the nodes of t new names and content, and keeps them consistent: a prompt still starts
 // with the context that it extends. content receives the pieces that a call adds, prompt first and
 // then output, with their position in the call's context. Synthetic tokens are derived again from the
-// call's new name.
-func rewrite(t *trace.Task, name func(string) string, content func(node, position int, l token.Leaf) token.Leaf) {
+// call's new name, except for sharedStreams, which reach content as they are.
+func rewrite(t *trace.Task, name func(string) string, sharedStreams map[uint64]bool, content func(node, position int, l token.Leaf) token.Leaf) {
+	hasContent := func(l token.Leaf) bool { return l.Tokens != nil || l.BlockIDs != nil || sharedStreams[l.Stream] }
+
 	t.ID = name(t.ID)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -26,14 +28,14 @@ func rewrite(t *trace.Task, name func(string) string, content func(node, positio
 		if n.Input != nil {
 			pieces, position := tasks.Pieces(nil, n.Input, int(n.Keep)), int(n.Keep)
 			for k, l := range pieces {
-				if l.Stream != 0 {
+				if l.Stream != 0 && !sharedStreams[l.Stream] {
 					l = trace.PrivatePrompt(n.ID, l.Length).Leaf()
 				}
 				pieces[k], position = content(i, position, l), position+l.Length
 			}
 			tasks.SetPrompt(t, n, pieces)
 		}
-		if n.Output != nil && (n.Output.Leaf().Tokens != nil || n.Output.Leaf().BlockIDs != nil) {
+		if n.Output != nil && hasContent(n.Output.Leaf()) {
 			n.Output = tasks.Seq(content(i, int(n.InputTokens), n.Output.Leaf()))
 		} else {
 			n.Output = nil

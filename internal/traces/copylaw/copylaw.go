@@ -1,0 +1,60 @@
+// Package copylaw checks that copies of a trace keep its prefix hits. The tests of each source of traces call it.
+package copylaw
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Check requires that a copy by itself has as many hits as the trace, and returns those.
+func Check(t *testing.T, original trace.Trace) (hitTokens int) {
+	t.Helper()
+	originalTasks, err := tasks.All(original)
+	expect.NoError(t, err)
+	isOriginal := map[string]bool{}
+	for _, task := range originalTasks {
+		isOriginal[task.ID] = true
+	}
+
+	twice, err := transform.EndToEnd(original, 2)
+	expect.NoError(t, err)
+	allTasks, err := tasks.All(twice)
+	expect.NoError(t, err)
+	var copiedTasks []*trace.Task
+	for _, task := range allTasks {
+		if !isOriginal[task.ID] {
+			copiedTasks = append(copiedTasks, task)
+		}
+	}
+
+	hitTokens = HitTokens(originalTasks)
+	expect.Equal(t, "the cached tokens of a copy", HitTokens(copiedTasks), hitTokens)
+	return hitTokens
+}
+
+// HitTokens returns the prompt tokens that an unlimited cache finds in earlier prompts and outputs.
+func HitTokens(all []*trace.Task) (hitTokens int) {
+	const blockSize = 4
+	isCached := map[token.Key]bool{}
+	for _, task := range all {
+		for _, n := range task.Nodes {
+			if n.Input == nil {
+				continue
+			}
+
+			context := n.Input.Extend(n.Input.Len(), n.Output)
+			for block, key := range context.Keys(nil, blockSize) {
+				if isCached[key] && block < n.Input.Len()/blockSize {
+					hitTokens += blockSize
+				}
+				isCached[key] = true
+			}
+		}
+	}
+	return hitTokens
+}
