@@ -56,11 +56,18 @@ func (s *Simulation) hasLastingRate() bool {
 	return p.Arrival.Rate != nil && !work.EndedByLimit(s.driver)
 }
 
+// isBrief reports whether the run is one of short generated requests, which ends before a slight overload has built a queue.
+func (s *Simulation) isBrief(summary *metrics.Summary) bool {
+	p := s.given.plan
+	rate := summary.Load.Rate
+	return p.Assumed != nil && rate != nil && p.Assumed.RunsBriefly(&p.Arrival, *rate)
+}
+
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
 func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 	summary := r.Summary
 	load := s.observer.pressure
-	needsNoCrowd := s.options.CapacityCheck == IfBusy && !load.hasSlack()
+	needsNoCrowd := s.isBrief(summary) || (s.options.CapacityCheck == IfBusy && !load.hasSlack())
 	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
 	mayBeFull := summary.Strain() != metrics.KeptUp || summary.Findings.Has("concurrency_cap") || isBusy
 	if !mayBeFull || summary.Overloaded() {

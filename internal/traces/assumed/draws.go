@@ -40,6 +40,7 @@ type drawKey struct {
 // counts by itself.
 func keyOf(t Traffic, calls int, seed uint64) drawKey {
 	t.TurnS = 0
+	t.MayRunBriefly = false
 	t.prompts = [2]int{}
 	t.answers = [2]int{}
 	t.staggered = false

@@ -53,6 +53,9 @@ func (t *Traffic) AsJob() {
 
 // Job returns the calls of a batch job or a benchmark. An open spread of t may be lowered.
 func (t *Traffic) Job(calls int, seed uint64) (trace.Trace, error) {
+	t.jobCalls = calls
+	defer func() { t.jobCalls = 0 }()
+
 	s, err := t.sampleOf(calls, seed)
 	if err != nil { // a few whole numbers cannot have every mean
 		s, err = t.draw(t.enough(float64(calls)), seed)

@@ -19,9 +19,27 @@ import (
 // A run warms up for some mean conversations, and then measures the longer of a time and some calls.
 const (
 	warmUpConversations = 3
-	leastWindowS        = 300
+	usualWindowS        = 300
 	leastCalls          = 3000
 )
+
+// leastWindowS returns the shortest window for so many calls per second. It is below [usualWindowS] only if less time
+// holds both many conversations end to end and many calls, as with a classifier.
+func (t *Traffic) leastWindowS(a *workload.Settings, rate float64) float64 {
+	const (
+		manyConversations = 300
+		manyCalls         = 4 * leastCalls
+	)
+	if !t.MayRunBriefly {
+		return usualWindowS
+	}
+	return min(usualWindowS, max(manyConversations*t.conversationS(a), manyCalls/rate))
+}
+
+// RunsBriefly reports whether so many calls per second are measured for less than the usual time by default.
+func (t *Traffic) RunsBriefly(a *workload.Settings, rate float64) bool {
+	return t.leastWindowS(a, rate) < usualWindowS
+}
 
 // A closed loop is measured for at least so many simulated turns of each slot, and so many calls at that pace.
 const (
@@ -86,6 +104,7 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 	if a.Users != nil {
 		turnS += t.PauseS
 	}
+	leastWindowS := t.leastWindowS(a, slots/cmp.Or(t.TurnS, turnS))
 	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots, t.TurnS*max(leastTurns, leastSlowCalls/slots)))
 	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
 		windowS = math.Ceil(max(leastWindowS, t.TurnS*leastSlowCalls))
@@ -169,16 +188,23 @@ func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, 
 
 // fillAtRate is [fill] for so many calls per second.
 func (t *Traffic) fillAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
-	return fill(w, t.conversationS(a), math.Ceil(max(leastWindowS, leastCalls/rate)))
+	return fill(w, t.warmUpConversationS(a, rate), math.Ceil(max(t.leastWindowS(a, rate), leastCalls/rate)))
 }
 
-// conversationS returns the time of a conversation from which the warm-up at a rate follows.
+// warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
+// least a fifth of the least window, which lets the batches of short calls fill.
+func (t *Traffic) warmUpConversationS(a *workload.Settings, rate float64) float64 {
+	leastWarmUpS := t.leastWindowS(a, rate) / 5
+	return max(leastWarmUpS/warmUpConversations, t.conversationS(a))
+}
+
+// conversationS returns the usual time of a conversation, with its pauses. A user pauses even after a single call.
 func (t *Traffic) conversationS(a *workload.Settings) float64 {
 	turnS := t.callS()
-	if !withoutPauses(a) && t.repeated() > 0 {
+	if a.Users != nil || (!withoutPauses(a) && t.repeated() > 0) {
 		turnS += t.PauseS
 	}
-	return max(leastWarmUpS/warmUpConversations, t.meanTurns()*turnS)
+	return t.meanTurns() * turnS
 }
 
 // WarmUpWithin returns a warm-up of 0 s if the default one at a rate would take over a quarter of a limited number of
@@ -189,14 +215,11 @@ func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits wo
 	}
 	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
 	isIdle := rate*t.fillAtRate(&w, a, rate) <= float64(*limits.Requests)
-	if isIdle || rate*warmUpConversations*t.conversationS(a) <= float64(*limits.Requests)/4 {
+	if isIdle || rate*warmUpConversations*t.warmUpConversationS(a, rate) <= float64(*limits.Requests)/4 {
 		return nil
 	}
 	return &metrics.WarmUp{Seconds: new(0.0)}
 }
-
-// leastWarmUpS lets the batches of short calls fill.
-const leastWarmUpS = 60
 
 // cut keeps the first calls of a sample.
 func (s *sample) cut(calls int) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -86,7 +87,7 @@ func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steady)), long.conversationS(loadOf(slots))), "74 60")
 	long.Cached = 0
 	expect.Same(t, "single calls", long.conversationS(loadOf(steady)), 30)
-	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).conversationS(loadOf(steady)), 20)
+	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steady), 2), 20)
 
 	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
 	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
@@ -159,4 +160,44 @@ func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Near(t, "window", *w.Seconds, want)
 	}
+}
+
+func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
+	classifier := Traffic{Input: 1000, Output: 1, PauseS: 30, MayRunBriefly: true} // a call takes 0.125 s
+	for name, c := range map[string]struct {
+		traffic          Traffic
+		rate             float64
+		warmUpS, windowS float64
+	}{
+		"300 calls end to end":  {classifier, 1000, 8, 38},
+		"12,000 calls":          {classifier, 100, 24, 120},
+		"just over 40 a second": {classifier, 40.2, 60, 299},
+		"40 a second":           {classifier, 40, 60, 300},
+		"just under a second":   {Traffic{Input: 9700, Output: 1, MayRunBriefly: true}, 1000, 60, 299},
+		"chat":                  {Traffic{Input: 1000, Output: 200, MayRunBriefly: true}, 1000, 60, 300},
+		"turns with pauses":     {Traffic{Input: 1000, Output: 1, Cached: 0.5, PauseS: 1, MayRunBriefly: true}, 1000, 60, 300},
+		"a limit or a fault":    {Traffic{Input: 1000, Output: 1}, 1000, 60, 300},
+	} {
+		var w metrics.Window
+		c.traffic.fillAtRate(&w, loadOf(steady), c.rate)
+		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
+	}
+
+	expect.Equal(t, "users pause", classifier.leastWindowS(loadOf(users), 1000), 300)
+
+	classifier.TurnS = 0.5
+	clients := loadOf(slots)
+	clients.Concurrency = new(100)
+	var w metrics.Window
+	_, err := classifier.Load(clients, &w, 1, true)
+	expect.NoError(t, err)
+	expect.Equal(t, "12,000 calls of clients that send 200 a second", *w.Seconds, 60)
+}
+
+func TestCopiesKeepTheHitsOfTurnsAndOfASystemPrompt(t *testing.T) {
+	traffic := chats()
+	traffic.SystemPrompt = 200
+	generated, err := traffic.Job(100, 1)
+	expect.NoError(t, err)
+	expect.Equal(t, "it has hits", copylaw.Check(t, generated) > 0, true)
 }

@@ -59,6 +59,9 @@ type Traffic struct {
 
 	// OpenSpread says that nobody chose Spread, so a draw lowers it if the context leaves it no room.
 	OpenSpread bool
+	// MayRunBriefly says that no limit, fault or autoscaler counts on the usual length of a run, so that one of short
+	// requests may end sooner.
+	MayRunBriefly bool
 	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
 	TurnS float64
 	// Draws, if set, has the calls that other runs of a study have drawn.
@@ -66,6 +69,7 @@ type Traffic struct {
 
 	prompts, answers [2]int // the least and the most tokens of the last trace
 	staggered        bool   // the slots of the last load open one after another
+	jobCalls         int    // the size of the job that is being drawn, or 0
 }
 
 // Prompt returns the mean tokens of a prompt with its images.
@@ -116,7 +120,15 @@ func (t *Traffic) limits() (prompt, answer int) {
 	if t.Context > 0 {
 		times = min(times, float64(t.Context-t.ImageTokens)/(t.Input+t.Output))
 	}
-	return int(times * t.Input), int(times * t.Output)
+	return longestLength(t.Input, times, t.SystemPrompt+1), longestLength(t.Output, times, 1)
+}
+
+// longestLength returns a multiple of a mean length. If the mean is the shortest possible length, none can be longer.
+func longestLength(mean, times float64, shortest int) int {
+	if mean == float64(shortest) {
+		return shortest
+	}
+	return int(times * mean)
 }
 
 // repeated returns the share of the tokens behind the system prompt that conversations repeat.
