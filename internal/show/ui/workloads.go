@@ -13,37 +13,46 @@ import (
 type namedWorkload struct {
 	name, source                         string
 	input, output, spread, cached, pause string
+
+	// load and ttftMs are examples that suit these requests: the setup with which the page opens meets them.
+	load, ttftMs string
 }
 
 // namedWorkloads are from github.com/Azure/AzurePublicDataset (AzureLLMInferenceTrace_conv.csv and _code.csv),
 // github.com/kvcache-ai/Mooncake (conversation_trace.jsonl) and github.com/callanjfox/kv-cache-tester (13 of its traces).
 var namedWorkloads = []namedWorkload{
-	{name: "Short chat", input: "1155", output: "211", spread: "1",
+	{name: "Short chat", input: "1155", output: "211", spread: "1", load: "4", ttftMs: "2000",
 		source: "From 19,366 chat requests in Azure’s trace of 2023, which does not record shared prefixes."},
-	{name: "Code completion", input: "2048", output: "28", spread: "1",
+	{name: "Code completion", input: "2048", output: "28", spread: "1", load: "1", ttftMs: "2000",
 		source: "From 8,819 code requests in Azure’s trace of 2023, which does not record shared prefixes."},
-	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cached: "37",
+	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cached: "37", load: "0.3", ttftMs: "10000",
 		source: "From 12,031 requests in Mooncake’s conversation trace."},
-	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cached: "90", pause: "7",
+	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cached: "90", pause: "7", load: "4", ttftMs: "5000",
 		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
 }
 
-// fields returns the values that give the form this workload. Only users have a think time.
+// fields returns the values that give the form this workload.
 func (w namedWorkload) fields() url.Values {
-	v := url.Values{
+	return url.Values{
 		inputField.name: {w.input}, outputField.name: {w.output}, spreadField.name: {w.spread},
 		prefixField.name: {""}, cachedField.name: {w.cached}, pauseField.name: {cmp.Or(w.pause, pauseField.example)},
 	}
+}
+
+// examples returns the load and the SLO, which the script sets unless the user has. Only users have a think time.
+func (w namedWorkload) examples() url.Values {
+	axis := byRate
 	if w.pause != "" {
-		v.Set(axisField.name, byUsers)
+		axis = byUsers
 	}
-	return v
+	return url.Values{axisField.name: {axis}, loadField.name: {w.load}, ttftField.name: {w.ttftMs}}
 }
 
 // workloads draws their menu. It is no field: the script chooses the entry that the fields match, and shows its source.
 func (f form) workloads() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
-		return h.Option(h.Value(w.fields().Encode()), h.Data("source", w.source), g.Text(w.name))
+		return h.Option(h.Value(w.fields().Encode()), h.Data("examples", w.examples().Encode()),
+			h.Data("source", w.source), g.Text(w.name))
 	})
 	own := h.Option(h.Value(""), h.Data("source", "Choose a workload like yours, or enter your own lengths."), g.Text("Custom lengths"))
 	return h.Div(f.when(inputField),

@@ -29,7 +29,7 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 		check(t, err)
 		whole := func(v float64) string { return decimal(math.Round(v)) }
 		want := namedWorkload{name: w.name, source: w.source, input: whole(s.Input.Mean), output: whole(s.Output.Mean),
-			spread: decimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10)}
+			spread: decimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10), load: w.load, ttftMs: w.ttftMs}
 		if s.Sharing != nil {
 			want.cached = whole(100 * s.Sharing.HitRate)
 		}
@@ -43,6 +43,7 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 
 func TestANamedWorkloadReachesTheCommand(t *testing.T) {
 	agent := pairsOf(namedWorkloads[3].fields())
+	agent = append(agent, pairsOf(namedWorkloads[3].examples())...)
 	wantIn(t, visible(open(t, replying("{}")).post("/answer", agent...)["commands"]),
-		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "users=4,max")
+		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "ttft<=5000ms", "users=4,max")
 }

@@ -221,10 +221,30 @@ await step('a named workload fills the fields, and names its source', async () =
   await verdict()
   await says('#source', /Weka/)
   await change(() => page.selectOption('#workload', { label: 'Short chat' }))
-  await says('#commands', /--input 1155 --output 211 --set trace.spread=1 --set trace.pause_s=30 /)
+  await says('#commands', /--input 1155 --output 211 --set trace.spread=1 .*ttft<=2000ms.*rate=4,max/s)
   await says('#source', /Azure/)
   await change(() => field('output').fill('50'))
   assert.equal(await page.inputValue('#workload'), '')
+})
+
+await step('a named workload brings a load and an SLO that the first setup meets, but leaves those of the user', async () => {
+  const choose = label => change(() => page.selectOption('#workload', { label }))
+  const loadAndSLO = () => Promise.all(['load', 'axis', 'ttft'].map(name => field(name).inputValue()))
+
+  await visit('')
+  const [, ...labels] = await page.locator('#workload option').allTextContents()
+  for (const label of labels) {
+    await choose(label)
+    await says('#headline', /meets/)
+  }
+
+  await change(() => field('ttft').fill('2000'))
+  await choose('Long chat with history')
+  assert.deepEqual(await loadAndSLO(), ['0.3', 'rate', '2000'])
+
+  await visit(SMALL + '&load=0.1')
+  await choose('Coding agent')
+  assert.deepEqual(await loadAndSLO(), ['0.1', 'rate', '5000'])
 })
 
 await step('the cheapest fleet may have a GPU type of no setup', async () => {

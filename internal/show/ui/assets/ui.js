@@ -105,16 +105,32 @@ function isDescribed(card) {
 
 /** Chooses the named workload whose requests the fields describe, if any, and shows its source. */
 function showWorkload() {
-  const isSet = (/** @type {[string, string]} */ [name, value]) => name === 'axis' || name === 'pause' || field(name).value === value
+  const isSet = (/** @type {[string, string]} */ [name, value]) => name === 'pause' || field(name).value === value
   workloads.selectedIndex = [...workloads.options].findLastIndex(option => [...new URLSearchParams(option.value)].every(isSet))
   byId('source').textContent = workloads.selectedOptions[0].dataset.source ?? ''
+}
+
+/** Reports whether fields still hold an example, and not what was typed or came from an address or a file. @param {string[]} names */
+function holdExample(names) {
+  if (names.some(name => typed.has(name))) return false
+  return [...workloads.options].some(option => {
+    const examples = new URLSearchParams(option.dataset.examples)
+    return names.every(name => field(name).value === (examples.get(name) ?? field(name).dataset.example))
+  })
 }
 
 /** Fills the fields from the chosen workload. One without a think time leaves that of the user. */
 function takeWorkload() {
   const values = new URLSearchParams(workloads.value)
   if (!workloads.value) return field('input').select()
-  if (typed.has('pause') && !values.has('axis')) values.delete('pause')
+
+  const examples = new URLSearchParams(workloads.selectedOptions[0].dataset.examples)
+  if (typed.has('pause') && examples.get('axis') !== 'users') values.delete('pause')
+
+  // A load and its unit change only together.
+  const unedited = [['load', 'axis'], ['ttft']].filter(holdExample).flat()
+  for (const name of unedited) values.set(name, examples.get(name) ?? '')
+
   setFields(values)
   changed()
 }
