@@ -223,9 +223,8 @@ func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		set, calls := drawSettings(rt), drawTrace(rt)
-		if rapid.IntRange(0, 3).Draw(rt, "lengths only") == 3 { // but for one call, because some routers need content
-			first := blockIDs.FindStringIndex(calls)[1]
-			calls = calls[:first] + blockIDs.ReplaceAllString(calls[first:], "")
+		if rapid.IntRange(0, 3).Draw(rt, "lengths only") == 3 {
+			calls = blockIDs.ReplaceAllString(calls, "")
 		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"
-	"github.com/reprise-sim/reprise/trace"
 )
 
 // checkRouter refuses a router that needs what a client cannot know. If a policy program routes (the user's own
@@ -30,15 +29,11 @@ func (r *Replay) checkRouter() error {
 		}
 		return p.Err()
 	}
-	header := r.source.Header()
-	lengthsOnly := header.Depth == trace.Lengths && !header.Extended
 	switch hidden := program.Lacks(unobservable); {
 	case !program.Plays(policy.Router):
 		return errors.New("--policy: the program is no router: a replay has no buckets and does not scale")
 	case len(hidden) > 0:
 		return fmt.Errorf("--policy: the program needs %s, which a client cannot know: want only events, hold, priority or keys", strings.Join(hidden, " and "))
-	case lengthsOnly && len(program.Lacks(routing.Keys)) > 0: // keys are the hashes of a prompt's blocks
-		return errors.New("--policy: the program needs keys, but the trace has only lengths")
 	case program.Prioritizes() && !s.Priority:
 		return errors.New("--policy: the program gives priorities: want --priority, which asserts that the server schedules by them " +
 			"(vLLM: --scheduling-policy priority; SGLang: --enable-priority-scheduling)")

@@ -59,6 +59,9 @@ func newTargets(about []*probe.Capabilities, s routing.Settings, p routing.Place
 func (t *targets) place(f *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
 	n := f.n
 	t.prompt, t.keys = tasks.SaltedPrompt(n), nil
+	if t.prompt == nil { // the server gets made-up tokens, which no other prompt has
+		t.prompt = trace.PrivatePrompt(n.ID, int(n.InputTokens))
+	}
 	r := &routing.Request{Row: f.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(f.Task, n), Prompt: t.prompt, Rank: -1,
 		Priority: n.Priority, Class: n.Class(), Task: f.Task.ID, LastOfTask: f.Last}
 	if n.Details != nil {

@@ -22,8 +22,8 @@ type View interface {
 
 	// BlockSize returns the number of tokens in a KV block.
 	BlockSize() int
-	// Keys returns the keys of the prompt's first full blocks, up to the given number. It returns
-	// none if the content is unknown.
+	// Keys returns the keys of the prompt's first full blocks, up to the given number. If the content
+	// is unknown, they are those of a prompt that shares nothing.
 	Keys(most int) []token.Key
 	// Prefix returns prefix(i) for each target: the leading prompt blocks that the meta store lists
 	// for it, at most [MaxPrefix], or 0 if the content is unknown.

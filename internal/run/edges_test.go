@@ -48,11 +48,6 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 		return s.Close()
 	}
 	lengths := logOf(call(0, 0, 50, 1))
-	byPrefix := Of(plain(t, 2))
-	byPrefix.Pools[0].Router.Mode = "cache_aware"
-	expect.Says(t, "lengths only", refusal(byPrefix, lengths), "cluster.router*cache_aware")
-	expect.NoError(t, refusal(byPrefix, trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, call(0, 0, 50, 1))))
-
 	short := Of(plain(t, 1))
 	short.Buckets[0].Max = 49
 	expect.Says(t, "too long", refusal(short, lengths), "1 request fits no bucket")
@@ -78,7 +73,8 @@ func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 		plan.Pools[0].Router.Mode = mode
 		plan.Pools[0].Router.PolicyClasses = &[]routing.Class{{Name: "gold"}, {Name: "silver"}, {Name: routing.DefaultClass}}
 		var found metrics.Findings
-		expect.NoError(t, traceFindings(plan, logOf(withDetails(call(0, 0, 1, 1), trace.Details{Class: "gold"})), &found))
+		calls := trace.Of(trace.Header{Extended: true}, withDetails(call(0, 0, 1, 1), trace.Details{Class: "gold"}))
+		expect.NoError(t, traceFindings(plan, calls, &found))
 		expect.Says(t, mode, textOf(found), want)
 		expect.Same(t, mode, len(found), min(1, len(want)))
 	}

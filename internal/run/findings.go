@@ -64,6 +64,14 @@ func (p *Pool) SeeksHits() bool {
 	return p.Router.Mode == "session_affinity" || p.Router.Mode == routing.Program || p.Router.Without(routing.Content) != nil
 }
 
+// routesByPrefix reports whether any router or policy program reads the prompts.
+func (p *Plan) routesByPrefix() bool {
+	readsPrompts := func(pool Pool) bool {
+		return pool.Router.Without(routing.Content) != nil || p.programNeeds(&pool)&routing.Content != 0
+	}
+	return p.GlobalRouter.Without(routing.Content) != nil || slices.ContainsFunc(p.Pools, readsPrompts)
+}
+
 // MayFindMoreHits reports whether a router that seeks cache hits gets traffic with the hits of one that did not.
 func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 	isLowerBound := slices.ContainsFunc(t.Report().Assumptions, func(a trace.Assumption) bool { return a.Name == tasks.TodaysHits })
@@ -77,6 +85,9 @@ func traceFindings(p *Plan, prepared *work.Prepared, t trace.Trace, found *metri
 	timed := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	if p.MayFindMoreHits(t) {
 		found.Add("trace_reading", "This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
+	}
+	if LengthsOnly(t) && p.routesByPrefix() {
+		found.Add("trace_reading", "No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
 	}
 	found.Join(rundir.TraceFindings(t, timed)...)
 	if timed {

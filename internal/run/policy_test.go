@@ -46,13 +46,12 @@ func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
 	plan.Program = declaring(t, `"prefixes","prices"`, "")
 	pool := &plan.Pools[0]
 	expect.Same(t, "it only scales", plan.RoutesByProgram(), false)
-	expect.NoError(t, plan.checkProgram(pool, routing.Content))
+	expect.NoError(t, plan.checkProgram(pool, routing.Prices))
 	for _, mode := range []*string{&pool.Router.Mode, &plan.GlobalRouter.Mode} {
 		before := *mode
 		*mode = routing.Program
 		expect.Same(t, "it routes", plan.RoutesByProgram(), true)
 		expect.NoError(t, plan.checkProgram(pool, 0))
-		expect.Says(t, "lengths", plan.checkProgram(pool, routing.Content), "needs prefixes, but the trace has only lengths")
 		expect.Says(t, "prices", plan.checkProgram(pool, routing.Prices), "needs prices, but the latency model gives no estimates")
 		*mode = before
 	}

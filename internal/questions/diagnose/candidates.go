@@ -41,6 +41,7 @@ type pool struct {
 	peak        int     // the most instances that it had
 	heldBack    bool    // the run has the cause held_back
 	missesAlone bool    // the run has the cause alone
+	lengthsOnly bool    // the trace has no shared prefixes
 }
 
 // key turns a key for all pools into the key that sets the same for this pool alone.
@@ -62,6 +63,7 @@ func (d *diagnoser) pools() (all []*pool) {
 		p := &pool{Pool: &d.point.Plan.Pools[i], section: d.point.Sections[i]}
 		p.share = d.ShareIn(p.Bucket, p.Role)
 		p.peak = p.Instances
+		p.lengthsOnly = d.played != nil && run.LengthsOnly(d.played)
 		p.heldBack = d.Has(misses.HeldBack)
 		p.missesAlone = d.Has(misses.Alone)
 		if s := d.run.Summary.Scaling; s != nil && p.scales() && i < len(s.Pools) && !p.IndependentRanks() {
@@ -104,13 +106,14 @@ func (d *diagnoser) candidates() (list []candidate) {
 }
 
 // routers tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
-// prompts, so it gets only the first.
+// prompts, and a trace with only lengths has no cache hits, so these get only the first.
 func (p *pool) routers() (list []candidate) {
 	if p.peak*p.Engine.DPSize == 1 {
 		return nil
 	}
+	mayHit := p.Role != metrics.DecodePool && !p.lengthsOnly
 	for _, mode := range []string{"least_loaded", "cache_aware"} {
-		if mode != p.Router.Mode && (mode != "cache_aware" || p.Role != metrics.DecodePool) {
+		if mode != p.Router.Mode && (mode != "cache_aware" || mayHit) {
 			list = append(list, change(set(p.key(tunable.Router), mode)))
 		}
 	}

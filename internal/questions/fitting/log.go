@@ -115,7 +115,7 @@ func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
 	if l.Speed != nil {
 		speedup /= l.Speed.Of(engine).Factor
 	}
-	base := l.servers.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling", "cluster.router")
+	base := l.servers.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
 	return base.With(keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup)))
 }
 

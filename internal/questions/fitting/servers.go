@@ -265,7 +265,7 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 	for _, part := range l.Parts {
 		plan.Arrival = part.Arrival
 		earlier := len(result.times)
-		err := Rows(ctx, plan, part.Trace, observe)
+		_, err := run.Rows(ctx, &plan, part.Trace, run.Options{Row: observe, Workers: 1})
 		if err := cmp.Or(err, ctx.Err(), lost); err != nil {
 			return result, err
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -124,6 +123,7 @@ func (l Load) trace(runName string) trace.Trace {
 func (p *Probe) predictMs(ctx context.Context, l Load) (ms float64, err error) {
 	plan := *p.plan
 	plan.Arrival, plan.Limits = l.arrival(), workload.Limits{}
-	err = fitting.Rows(ctx, plan, l.trace(l.Name), func(r *metrics.Row) { ms = max(ms, r.EndMs) })
+	noteEnd := func(r *metrics.Row) { ms = max(ms, r.EndMs) }
+	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{Row: noteEnd, Workers: 1})
 	return ms, err
 }
