@@ -294,7 +294,7 @@ func (f *drawnFleet) play(t *rapid.T, relaxed bool) *account {
 			left = left[1:]
 			row := ledger.Open(metrics.Label{Request: c.ID}, now, int32(c.Prompt), int32(c.Output))
 			must(s.Place(
-				&routing.Request{Row: row, InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1},
+				&routing.Request{Row: row, ID: c.ID, InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1},
 				&engine.Request{Row: row, ID: c.ID, Prompt: c.Content, Output: f.outputs[row], InputTokens: int32(c.Prompt), MaxTokens: int32(c.Output), Priority: int32(c.Priority), Arrival: c.Arrival},
 				now))
 		}

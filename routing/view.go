@@ -23,7 +23,7 @@ type View interface {
 	// BlockSize returns the number of tokens in a KV block.
 	BlockSize() int
 	// Keys returns the keys of the prompt's first full blocks, up to the given number. If the content
-	// is unknown, they are those of a prompt that shares nothing.
+	// is unknown, they follow from the request's ID, so that no other prompt has them. Without an ID there are none.
 	Keys(most int) []token.Key
 	// Prefix returns prefix(i) for each target: the leading prompt blocks that the meta store lists
 	// for it, at most [MaxPrefix], or 0 if the content is unknown.

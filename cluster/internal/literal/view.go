@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // lookup queries a bucket's meta store for one prompt.
@@ -73,10 +74,11 @@ func (v *view) Load(i int) engine.Load {
 }
 
 func (v *view) Keys(most int) []token.Key {
-	if v.q.call.Content == nil {
-		return nil
+	content := v.q.call.Content
+	if content == nil {
+		content = trace.PrivatePrompt(v.q.call.ID, v.q.call.Prompt)
 	}
-	keys := v.q.call.Content.Keys(nil, v.BlockSize())
+	keys := content.Keys(nil, v.BlockSize())
 	return keys[:min(most, len(keys))]
 }
 

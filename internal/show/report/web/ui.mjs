@@ -235,7 +235,7 @@ await step('a named workload brings a load and an SLO that the first setup meets
   const [, ...labels] = await page.locator('#workload option').allTextContents()
   for (const label of labels) {
     await choose(label)
-    await says('#headline', /meets/)
+    await says('#headline', / can serve /)
   }
 
   await change(() => field('ttft').fill('2000'))
