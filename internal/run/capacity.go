@@ -57,17 +57,16 @@ func (s *Simulation) hasLastingRate() bool {
 }
 
 // isBrief reports whether the run is one of short generated requests, which ends before a slight overload has built a queue.
-func (s *Simulation) isBrief(summary *metrics.Summary) bool {
+func (s *Simulation) isBrief() bool {
 	p := s.given.plan
-	rate := summary.Load.Rate
-	return p.Assumed != nil && rate != nil && p.Assumed.RunsBriefly(&p.Arrival, *rate)
+	return p.Assumed.SuitsBriefRun(&p.Arrival) && p.Assumed.MayRunBriefly
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
 func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 	summary := r.Summary
 	load := s.observer.pressure
-	needsNoCrowd := s.isBrief(summary) || (s.options.CapacityCheck == IfBusy && !load.hasSlack())
+	needsNoCrowd := s.isBrief() || (s.options.CapacityCheck == IfBusy && !load.hasSlack())
 	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
 	mayBeFull := summary.Strain() != metrics.KeptUp || summary.Findings.Has("concurrency_cap") || isBusy
 	if !mayBeFull || summary.Overloaded() {

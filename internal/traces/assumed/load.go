@@ -23,22 +23,30 @@ const (
 	leastCalls          = 3000
 )
 
-// leastWindowS returns the shortest window for so many calls per second. It is below [usualWindowS] only if less time
-// holds both many conversations end to end and many calls, as with a classifier.
+// leastWindowS returns the shortest window for so many calls per second.
 func (t *Traffic) leastWindowS(a *workload.Settings, rate float64) float64 {
+	if !t.MayRunBriefly {
+		return usualWindowS
+	}
+	return min(usualWindowS, t.ampleWindowS(a, rate))
+}
+
+// ampleWindowS returns the time that holds both many conversations end to end and many calls.
+func (t *Traffic) ampleWindowS(a *workload.Settings, rate float64) float64 {
 	const (
 		manyConversations = 300
 		manyCalls         = 4 * leastCalls
 	)
-	if !t.MayRunBriefly {
-		return usualWindowS
-	}
-	return min(usualWindowS, max(manyConversations*t.conversationS(a), manyCalls/rate))
+	return max(manyConversations*t.conversationS(a), manyCalls/rate)
 }
 
-// RunsBriefly reports whether so many calls per second are measured for less than the usual time by default.
-func (t *Traffic) RunsBriefly(a *workload.Settings, rate float64) bool {
-	return t.leastWindowS(a, rate) < usualWindowS
+// SuitsBriefRun reports whether a rate sends so many short requests that less than the usual window is enough.
+func (t *Traffic) SuitsBriefRun(a *workload.Settings) bool {
+	if t == nil || a.Rate == nil {
+		return false
+	}
+	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+	return t.ampleWindowS(a, rate) < usualWindowS
 }
 
 // A closed loop is measured for at least so many simulated turns of each slot, and so many calls at that pace.

@@ -12,7 +12,8 @@ import (
 
 // WarmUpS returns the warm-up that the traffic needs at a rate.
 func (t *Traffic) WarmUpS(a *workload.Settings) float64 {
-	return math.Ceil(warmUpConversations * t.conversationS(a))
+	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+	return math.Ceil(warmUpConversations * t.warmUpConversationS(a, rate))
 }
 
 // QuickWindowS returns the measured window of a benchmark on real servers whose length nobody chose. That is
@@ -30,7 +31,7 @@ func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
 	} else if a.Users == nil { // users start inside their conversations, so a few calls of each suffice
 		neededS *= t.meanTurns()
 	}
-	return math.Ceil(max(leastWindowS, neededS))
+	return math.Ceil(max(usualWindowS, neededS))
 }
 
 // CheckWarmUp marks a run at a rate as not steady if it mostly measured conversations that were still building up.
