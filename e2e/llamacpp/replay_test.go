@@ -124,3 +124,12 @@ func (s server) survivesOddOutputs(t *testing.T) {
 		t.Errorf("want most exact, some refused, and a server that lives")
 	}
 }
+
+func (s server) servesGeneratedTraffic(t *testing.T) {
+	printed := run(t, t.TempDir(), "reprise replay --input 100 --output 5 --concurrency 2 --limit 6 --json -q --target "+string(s))
+
+	replay := gjson.Get(printed, "repetitions.0")
+	counts := replay.Get("[fidelity.calls_faithful,summary.total_input_tokens,summary.total_output_tokens]")
+	expect.Equal(t, "matching calls, input and output tokens", counts.Raw, "[6,600,30]")
+	t.Log("measured:", replay.Get("summary.{mean_ttft_ms,mean_tpot_ms}"))
+}

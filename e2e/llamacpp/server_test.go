@@ -49,6 +49,7 @@ func TestLlamaCpp(t *testing.T) {
 				t.Run("without a budget too", s.withoutBudget(t).survivesOddOutputs)
 				t.Run("tool calls get ids", s.recordsToolCalls)
 				t.Run("learnt outputs get no verdict", func(t *testing.T) { s.noticesLearning(t, folder) })
+				t.Run("generated traffic", s.servesGeneratedTraffic)
 				t.Run("the guide", s.walksTheGuide)
 				t.Run("repeatability", s.repeatsTheExperiment)
 			}
