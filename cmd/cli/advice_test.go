@@ -98,8 +98,8 @@ func tryLine(line string) error {
 const patience = 500 * time.Millisecond
 
 var (
-	loadDone   = regexp.MustCompile(`: done in `)
-	serverIsUp = regexp.MustCompile(`serving .* on (http://\S+) `)
+	loadIsUnderWay = regexp.MustCompile(`: done in |^reprise: sending `)
+	serverIsUp     = regexp.MustCompile(`serving .* on (http://\S+) `)
 )
 
 // try runs a command in a copy of the script's folder, until it ends or is seen to work. It may miss its SLO.
@@ -138,7 +138,7 @@ func try(args []string) error {
 	}
 	cmd := command(args...)
 	defer dismiss(cmd)
-	_, err = await(cmd, loadDone, limit)
+	_, err = await(cmd, loadIsUnderWay, limit)
 	if errors.Is(err, os.ErrDeadlineExceeded) && limit == patience {
 		return nil
 	}
@@ -153,7 +153,11 @@ func serverFor(args []string) []string {
 		}
 		return ""
 	}
-	serve := []string{"serve", "--listen", "127.0.0.1:0", "--speed", "0", "--instances", "1"}
+	serve := []string{"serve", "--listen", "127.0.0.1:0", "--speed", "0"}
+	if args[0] == "replay" {
+		return append(serve, setupsOf(args[1:2])...)
+	}
+	serve = append(serve, "--instances", "1")
 	if file := value("--config"); file != "" {
 		return append(serve, file)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,9 @@ func withPrints(text string, steps []step, prints []string) string {
 	return text
 }
 
+// replayOfFleet matches the replay of a whole recommendation or run, whose folder has a plain name.
+var replayOfFleet = regexp.MustCompile(`^reprise replay \w+ --target \S+( --out \w+)?$`)
+
 // script turns steps into a test script with a file for each expected output.
 func script(steps []step) *txtar.Archive {
 	var commands strings.Builder
@@ -62,7 +66,7 @@ func script(steps []step) *txtar.Archive {
 		if strings.HasPrefix(line+" ", "reprise ui ") { // it runs until Ctrl-C, so only its flags are checked
 			line += " --help"
 		}
-		if strings.HasPrefix(line, "reprise fit --target ") { // it takes minutes, on a server that it describes
+		if strings.HasPrefix(line, "reprise fit --target ") || replayOfFleet.MatchString(line) { // it takes minutes, on a server that it describes
 			line = "try " + line
 		}
 		if strings.Contains(line, " | ") {

@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/text/screen"
+)
+
+// terminalOutput runs a command line in dir, and returns both its outputs for a terminal of 80 columns.
+func terminalOutput(t *testing.T, dir, line string) string {
+	t.Helper()
+	cmd := exec.Command("reprise", strings.Fields(line)...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "COLUMNS=80")
+
+	output, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", line, err, output)
+	}
+	return string(output)
+}
+
+// warningParagraphs matches the warnings, which a busy machine can add to any replay.
+var warningParagraphs = regexp.MustCompile(`(?m)^\n(! .*\n(  .*\n)*)+`)
+
+// expectHeight checks the rows that some output fills in a terminal, apart from its warnings.
+func expectHeight(t *testing.T, output string, maxRows int) {
+	t.Helper()
+	rows := 0
+	for line := range strings.Lines(warningParagraphs.ReplaceAllString(output, "")) {
+		rows += 1 + (screen.Columns(strings.TrimRight(line, "\n"))-1)/screen.Standard
+	}
+
+	if rows > maxRows {
+		t.Errorf("%d rows, want at most %d:\n%s", rows, maxRows, output)
+	}
+}
+
+func TestAReplayFitsOneScreen(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	dir := t.TempDir()
+	expect.NoError(t, writeStarter(dir, true))
+	server := startServeWith(t, "--model", "tiny")
+	common := " --slo ttft<=1h,tpot<=1h --max-lag 1h --target " + server
+
+	for _, work := range []string{
+		"examples/agents.jsonl -n 2 --concurrency 2 --tools none --out repeated",
+		"--input 1000 --output 10 --concurrency 4 --limit 20 --out generated",
+		"examples/agents.jsonl -n 5 --concurrency 2 --tools none --think none --out sides --against " + server,
+	} {
+		expectHeight(t, terminalOutput(t, dir, "replay "+work+common), 24)
+	}
+}
+
+func TestAWrongPredictionOfATimedLoopIsOfTheSameWork(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	dir := t.TempDir()
+	expect.NoError(t, writeStarter(dir, true))
+	terminalOutput(t, dir, "simulate examples/agents.jsonl --gpu h100 --model llama-3.1-8b --concurrency 2 --duration 1s --tools none --out run")
+
+	printed := terminalOutput(t, dir, "replay run --json -q --max-lag 1h --target "+startServeWith(t, "--model", "tiny"))
+
+	facts := gjson.Get(printed, "prediction.[same_work,base.live,new.live]")
+	expect.Equal(t, "same work, and which sides are live", facts.Raw, "[true,false,true]")
+	expect.Equal(t, "a temporary folder is named", gjson.Get(printed, "repetitions.0.dir").Exists(), false)
+}
+
+func TestARecommendationWithPoolsIsReplayedAndFitted(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	dir := t.TempDir()
+	printedCommand := func(output, name string) string {
+		t.Helper()
+		match := regexp.MustCompile(`reprise (` + name + ` .*)`).FindStringSubmatch(output)
+		if match == nil {
+			t.Fatalf("no command %s in\n%s", name, output)
+		}
+		return match[1]
+	}
+
+	// The model is slow, so that the delays of a busy machine stay far below what a fit refuses.
+	terminalOutput(t, dir, "trace generate --tasks 20 --turns 1 --rate 4 --input 500 --output 40 --out log.jsonl")
+	recommended := terminalOutput(t, dir, "recommend log.jsonl --model qwen3-32b --gpu h200 --tp 1 --slo ttft<=1h --vary seed=1"+
+		" --set cluster.prefill.num_instances=1 --set cluster.decode.num_instances=1 --out fleet")
+	expect.Says(t, "recommendation", recommended, "prefill 1 × TP1; decode 1 × TP1")
+
+	server := startServeWith(t, filepath.Join(dir, "fleet", "config.yaml"), "--speed", "1")
+	replay := strings.Replace(printedCommand(recommended, "replay"), "URL", server, 1)
+	replayed := terminalOutput(t, dir, replay+" --max-lag 1h --out measured")
+	t.Log("\n" + replayed)
+
+	expect.Says(t, "replay", replayed, "20 matched in length*predicted*measured*range for real servers*mean TTFT")
+	expect.Equal(t, "the work differs", strings.Contains(replayed, "work differs"), false)
+	expectHeight(t, replayed, 32)
+	_, prediction, _ := strings.Cut(replayed, "  predicted  ")
+	expectHeight(t, prediction, 12)
+
+	fitted := terminalOutput(t, dir, printedCommand(replayed, "fit"))
+	expect.Says(t, "fit", fitted, "of 20 requests*predicted now")
+}
