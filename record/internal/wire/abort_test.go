@@ -33,3 +33,20 @@ func TestACallThatTheServerAbortsHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageOfVLLMWithoutAStopReasonWasAborted(t *testing.T) {
+	for _, c := range []struct {
+		id, reason string
+		fails      bool
+	}{{"chatcmpl-1", `null`, true}, {"chatcmpl-1", `"end_turn"`, false}, {"msg_1", `null`, false}} {
+		response := NewReply(Messages)
+		response.Whole(fmt.Appendf(nil, `{"id":%q,"stop_reason":%s}`, c.id, c.reason), 1)
+		expect.Equal(t, fmt.Sprint("response ", c), response.Failure != "", c.fails)
+
+		stream := NewReply(Messages)
+		stream.Event(fmt.Appendf(nil, `{"type":"message_start","message":{"id":%q,"stop_reason":null}}`, c.id), 1)
+		stream.Event(fmt.Appendf(nil, `{"type":"message_delta","delta":{"stop_reason":%s}}`, c.reason), 2)
+		stream.Event([]byte(`{"type":"message_stop"}`), 3)
+		expect.Equal(t, fmt.Sprint("stream ", c), stream.Failure != "", c.fails)
+	}
+}

@@ -34,6 +34,7 @@ var anthropic = dialect{
 			return true
 		})
 		setString(&a.Finish, body.get("stop_reason"))
+		a.restoreAbortReason()
 	},
 	event: anthropicEvent,
 }
@@ -116,6 +117,14 @@ func (a *Reply) block(index int64, b gjson.Result) {
 	}
 }
 
+// restoreAbortReason completes a message that has ended. vLLM 0.32 makes a message of a chat completion, whose id it keeps,
+// and gives an aborted one no stop reason (_to_anthropic_stop_reason).
+func (a *Reply) restoreAbortReason() {
+	if a.Finish == "" && strings.HasPrefix(a.ID, "chatcmpl-") {
+		a.Finish = "abort"
+	}
+}
+
 // anthropicEvent parses a stream event.
 func anthropicEvent(data object, a *Reply) {
 	switch data.get("type").Str {
@@ -136,6 +145,7 @@ func anthropicEvent(data object, a *Reply) {
 		setString(&a.Finish, data.get("delta").Get("stop_reason"))
 		a.addUsage(data.get("usage"))
 	case "message_stop":
+		a.restoreAbortReason()
 		a.Ended = true
 	}
 }
