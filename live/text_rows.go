@@ -23,7 +23,6 @@ func (g repetitionGroup) rows() [][2]string {
 		{"experts", g.describeExperts()},
 		{"drafts", g.describeDrafts()},
 		{"tools", g.describeTools()},
-		{"send lag", g.describeLag()},
 	}
 
 	for i, r := range g {
@@ -141,18 +140,13 @@ func (g repetitionGroup) describeTools() string {
 	return total.describeCounts()
 }
 
-// describeLag says how late the calls were sent in the worst repetition.
-func (g repetitionGroup) describeLag() string {
-	lag := slices.MaxFunc(g, func(a, b *Repetition) int { return cmp.Compare(a.Lag.P99, b.Lag.P99) }).Lag
+// describeLag says how late the calls were sent.
+func (r *Repetition) describeLag() string {
+	lag := &r.Lag
 	if lag.N == 0 {
 		return ""
 	}
-
-	text := fmt.Sprintf("p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms", lag.P50, lag.P90, lag.P99, lag.Max)
-	if len(g) > 1 {
-		text += " at worst"
-	}
-	return text
+	return fmt.Sprintf("p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms", lag.P50, lag.P90, lag.P99, lag.Max)
 }
 
 // problemRows lists the first calls that differed or failed, and says if the results were recovered.

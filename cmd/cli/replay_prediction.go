@@ -83,7 +83,7 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 	if instances := plan.Pools[0].Instances; len(plan.Pools) > 1 {
 		remarks = append(remarks, "the target stands for the whole fleet, so it must be its gateway")
 	} else if instances > len(f.settings.Targets) {
-		remarks = append(remarks, fmt.Sprintf("the target stands for all %d instances; for one of them, add %s", instances, f.flagsForPart(1, instances)))
+		remarks = append(remarks, fmt.Sprintf("the target stands for %d instances; for one: %s", instances, f.flagsForPart(1, instances)))
 	}
 
 	difference := f.differenceFromInput()

@@ -32,7 +32,7 @@ func TestAPredictionIsShownWithItsErrorItsRangeAndOnlyItsOwnWarnings(t *testing.
 
 	expect.Equal(t, "screen", strings.Fields(screen.String()), strings.Fields(`
 		      predicted  measured    error  range for real servers
-		TTFT     200 ms    400 ms  −50.0 %  100 ms to 300 ms (outside)
+		TTFT     200 ms    400 ms  −50.0 %  100 ms to 300 ms
 		TPOT    22.0 ms   20.0 ms  +10.0 %  18.0 ms to 26.0 ms
 		! predicted: Idle. [idle_instances]`))
 }
