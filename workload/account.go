@@ -12,7 +12,7 @@ type Reason = metrics.Reason
 // Reasons that a driver reports.
 const (
 	PredecessorFailed = metrics.PredecessorFailed // a call of their task failed or was cancelled
-	Limit             = metrics.Limit             // [Limits].Requests was reached
+	Limit             = metrics.Limit             // [Limits].Requests was reached, or the duration of an open loop
 	TimeCap           = metrics.TimeCap           // [Limits].MaxSimTimeMs or the end of a [Profile] was reached
 	Interrupted       = metrics.Interrupted       // the user interrupted the run
 )

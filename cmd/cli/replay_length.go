@@ -16,7 +16,7 @@ import (
 
 // announceLength says how long the prepared replay will send, over all repetitions and sides.
 func (f *replayFlags) announceLength(cmd *cobra.Command) {
-	if f.quiet {
+	if f.quiet || f.runsLeft == 0 {
 		return
 	}
 	length, err := f.prepared.Length()
@@ -30,11 +30,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		length.Bound = work.About
 	}
 
-	runCount := f.settings.Repetitions
-	if f.against != nil {
-		runCount *= 2
-	}
-	remark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, runCount), f.prepared))
+	remark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.prepared))
 }
 
 // announceLength says how long the loads that have not run yet will take. Of a search, only the first is known.
@@ -92,9 +88,9 @@ func describeLengths(lengths []work.Length, prepared *work.Prepared) string {
 		total.Bound = max(total.Bound, length.Bound)
 	}
 
-	text := "sending"
+	text := "sending requests"
 	if total.Requests > 0 {
-		text += " " + human.Plural(total.Requests, "request")
+		text = "sending " + human.Plural(total.Requests, "request")
 	}
 	if len(lengths) > 1 {
 		text += fmt.Sprintf(" in %d runs", len(lengths))

@@ -117,6 +117,11 @@ func (r *run) cacheSalt() string {
 	return r.Setting("cache_salt").Str
 }
 
+// ignoredRecordedSalts reports whether a replay gave all calls one salt, as up to version 0.10.0, which stored no workload.
+func (r *run) ignoredRecordedSalts() bool {
+	return r.Info.Live != nil && r.Info.Live.Workload == nil && r.cacheSalt() == "run"
+}
+
 // warnOfSalt names sides of which only one kept tasks from sharing prefixes.
 func (c *comparison) warnOfSalt() {
 	for side, list := range c.sides {
@@ -125,6 +130,14 @@ func (c *comparison) warnOfSalt() {
 			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
 				"replay with --cache-salt run.", sideNames[1-side], sideNames[side],
 				human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
+		}
+
+		const minHitRatioGap = 0.01
+		hitsMore := mine.Figure(cacheHitsPath) > other.Figure(cacheHitsPath)+minHitRatioGap
+		if hitsMore && mine.ignoredRecordedSalts() && other.IsLive() && other.cacheSalt() == "run" && !other.ignoredRecordedSalts() {
+			c.Findings.Add("cache_salt_differs", "An earlier version ignored recorded cache salts in %s, while they keep tenants apart in %s: the cache hit ratios are %s and %s; "+
+				"if the trace has such salts, replay both with this version.", sideNames[side], sideNames[1-side],
+				human.Percent(mine.Figure(cacheHitsPath)), human.Percent(other.Figure(cacheHitsPath)))
 		}
 	}
 }

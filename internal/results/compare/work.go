@@ -92,6 +92,9 @@ func (c *comparison) work(r *run) ([]fact, error) {
 	if hits := r.trace().RecordedHitRatio; hits != nil && !logs && !c.shared.requests {
 		facts = append(facts, fact{"recorded cache hits", FormatShare(*hits)})
 	}
+	if c.Base.Live && c.New.Live && r.Setting("arrival.users").Exists() {
+		facts = append(facts, fact{"spread of think times", human.Percent(r.Setting("arrival.think_spread").Num)})
+	}
 	if c.IsTimedLoop {
 		return append(facts, c.timedLoopWork(r)...), nil
 	}

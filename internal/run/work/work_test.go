@@ -1,0 +1,103 @@
+package work
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// conversations returns ten tasks that start a second apart. Each has two calls, with a pause of 5 s between them.
+func conversations() trace.Trace {
+	var all []*trace.Task
+	for i := range 10 {
+		first := trace.Node{ID: fmt.Sprint(i, "/0"), Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
+		second := first
+		second.ID = fmt.Sprint(i, "/1")
+		second.After = []trace.Edge{{From: 0, Trigger: trace.Completion, DelayMs: 5000}}
+		all = append(all, &trace.Task{ID: fmt.Sprint(i), ReleaseMs: float64(7000 + 1000*i), Nodes: []trace.Node{first, second}})
+	}
+	return trace.Of(trace.Header{}, all...)
+}
+
+// specWith returns the work of [conversations] under the given JSON of a [Spec].
+func specWith(t *testing.T, settings string) Spec {
+	spec := Spec{Trace: conversations(), Arrival: workload.Defaults()}
+	expect.NoError(t, json.Unmarshal([]byte(settings), &spec))
+	return spec
+}
+
+func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
+	for settings, want := range map[string]Length{
+		`{}`:                          {14000, 20, AtLeast},
+		`{"limits": {"requests": 3}}`: {2000, 3, AtLeast},
+		`{"arrival": {"profile": {"duration_s": 2.5}}}`:                                   {7000, 6, AtLeast},
+		`{"arrival": {"profile": {"duration_s": 2.2}, "speedup": 2}}`:                     {4500, 10, AtLeast},
+		`{"arrival": {"profile": {"duration_s": 8.5}, "origin": "recorded"}}`:             {13000, 4, AtLeast},
+		`{"arrival": {"profile": {"duration_s": 1.2}, "process": "constant", "rate": 2}}`: {6000, 6, AtLeast},
+
+		`{"arrival": {"mode": "concurrency", "concurrency": 2, "profile": {"duration_s": 7}, "process": "burst"}}`: {10000, 8, AtLeast},
+		`{"arrival": {"mode": "concurrency", "concurrency": 2, "profile": {"duration_s": 70}}}`:                    {70000, 0, About},
+		`{"arrival": {"mode": "concurrency", "concurrency": 10, "ramp_s": 1}}`:                                     {5900, 20, AtLeast},
+	} {
+		prepared, err := Prepare(specWith(t, settings))
+		expect.NoError(t, err)
+		length, err := prepared.Length()
+		expect.NoError(t, err)
+		expect.Equal(t, settings, length, want)
+	}
+}
+
+func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
+	origin := Origin{Quick: true, Generated: &assumed.Traffic{Input: 1000, Output: 100}}
+	for settings, wantS := range map[string][2]float64{
+		`{"arrival": {"rate": 2}}`:                                  {60, 300},
+		`{"arrival": {"rate": 0.01}}`:                               {60, 3000},
+		`{"arrival": {"users": 10}}`:                                {300, 300},
+		`{"arrival": {"mode": "concurrency", "concurrency": 4}}`:    {32, 300},
+		`{"arrival": {"rate": 2}, "window": {"window_s": 20}}`:      {60, 20},
+		`{"arrival": {"rate": 2, "profile": {"duration_s": 100}}}`:  {25, 75},
+		`{"arrival": {"rate": 2, "profile": {"duration_s": 1000}}}`: {60, 940},
+	} {
+		spec := specWith(t, settings)
+		spec.Arrival.ImplyMode()
+		spec, err := origin.Complete(spec, 0)
+		expect.NoError(t, err)
+		prepared, err := Prepare(spec)
+		expect.NoError(t, err)
+		expect.Equal(t, settings, [2]float64{*prepared.Window.WarmUp.Seconds, *prepared.Window.Seconds}, wantS)
+
+		// A much slower fleet would choose another window by itself.
+		stored := prepared.Repeatable()
+		stored.Generated.TurnS = 500
+		repeated, err := Prepare(stored)
+		expect.NoError(t, err)
+		expect.Equal(t, settings+" repeated", repeated.Window, prepared.Window)
+	}
+}
+
+func FuzzFindBegun(f *testing.F) {
+	f.Add(`{"live": {}, "config": {"cache_salt": "task"}}`)
+	f.Add(`{"live": {"workload": {}}, "config": {"cache_salt": "run", "arrival": {"think_spread": 0.2}}}`)
+	f.Fuzz(func(t *testing.T, info string) {
+		finishedDir := t.TempDir()
+		killedDir := t.TempDir()
+		expect.NoError(t, os.WriteFile(filepath.Join(finishedDir, rundir.InfoFile), []byte(info), 0o666))
+		expect.NoError(t, os.WriteFile(filepath.Join(killedDir, rundir.JournalFile), []byte(`{"plan":{"Info":`+info+"}}\n"), 0o666))
+
+		finished := FindBegun(finishedDir)
+		killed := FindBegun(killedDir)
+		if json.Valid([]byte(info)) && utf8.ValidString(info) && !strings.Contains(info, "\n") {
+			expect.Equal(t, "the work of a killed replay", killed, finished)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package live_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/live/livetest"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// tenantCalls returns three tasks with one prompt. The first and the last belong to the same tenant.
+func tenantCalls(t *testing.T) trace.Trace {
+	text := `{"schema": "reprise.trace", "version": 1}` + "\n"
+	for i, tenant := range []string{"a", "b", "a"} {
+		text += fmt.Sprintf(`{"id": "%d", "task": "%[1]d", "kind": "llm", "not_before_ms": %d, "sampling": {"cache_salt": %q}, `+
+			`"input": {"tokens": [%s7]}, "output": {"tokens": [3], "finish": "length"}}`+"\n", i, 1000*i, tenant, strings.Repeat("7,", 32))
+		text += fmt.Sprintf(`{"id": "pause%d", "task": "%[1]d", "kind": "think", "duration_ms": 500, "after": [{"id": "%[1]d"}]}`+"\n", i)
+	}
+
+	path := filepath.Join(t.TempDir(), "tenants.jsonl")
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+	calls, err := formats.Open([]string{path}, formats.Options{})
+	expect.NoError(t, err)
+	return calls
+}
+
+// replayAndResume runs two repetitions with the first settings, and a third with the default salt and think spread.
+// With legacy, the folder is made to look like one of version 0.10.0 in between.
+func replayAndResume(t *testing.T, first live.Settings, legacy bool) (third *live.Repetition) {
+	server := livetest.Options{Plugin: true, CachedCount: true}
+	dir := t.TempDir()
+	first.Repetitions = 2
+	result, err := run(t, server, first, tenantCalls(t), live.Options{Out: dir})
+	expect.NoError(t, err)
+
+	for _, one := range result.Repetitions {
+		if legacy {
+			one.Info.Live.Workload = nil
+			one.Info.Config = bytes.Replace(one.Info.Config, []byte(`"think_spread":0.5,`), nil, 1)
+			text, err := json.Marshal(one.Info)
+			expect.NoError(t, err)
+			expect.NoError(t, os.WriteFile(filepath.Join(one.Dir, rundir.InfoFile), text, 0o666))
+		}
+	}
+
+	resumed := first
+	resumed.Repetitions = 3
+	resumed.CacheSalt = live.Auto
+	resumed.Arrival.ThinkSpread = nil
+	result, err = run(t, server, resumed, tenantCalls(t), live.Options{Out: dir, Resume: true})
+	expect.NoError(t, err)
+	return result.Repetitions[2]
+}
+
+func TestTasksSharePrefixesWithinATenantUnlessTheirFolderBeganOtherwise(t *testing.T) {
+	for _, c := range []struct {
+		salt     string
+		legacy   bool
+		wantHits []bool
+	}{
+		{live.Auto, false, []bool{false, false, true}},
+		{live.SaltTask, true, []bool{false, false, false}},
+		{live.SaltRun, true, []bool{false, true, true}},
+	} {
+		settings := live.Defaults()
+		settings.CacheSalt = c.salt
+
+		var hits []bool
+		for _, task := range replayAndResume(t, settings, c.legacy).Tasks {
+			hits = append(hits, task.CachedTokens > 0)
+		}
+		expect.Equal(t, c.salt, hits, c.wantHits)
+	}
+}
+
+func TestThinkTimesOfUsersVaryUnlessTheirFolderBeganOtherwise(t *testing.T) {
+	settings := live.Defaults()
+	settings.Arrival.Users = new(2)
+	settings.Arrival.Profile = &workload.Profile{DurationS: new(3.0)}
+	expect.Equal(t, "by default", replayAndResume(t, settings, false).Summary.Load.ThinkSpread, 0.5)
+	expect.Equal(t, "in an old folder", replayAndResume(t, settings, true).Summary.Load.ThinkSpread, 0)
+
+	settings.Arrival.ThinkSpread = new(0.2)
+	expect.Equal(t, "as it was chosen", replayAndResume(t, settings, false).Summary.Load.ThinkSpread, 0.2)
+}
