@@ -80,7 +80,7 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 
 // traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
 // to act on.
-func traceFindings(p *Plan, prepared *work.Prepared, t trace.Trace, found *metrics.Findings) error {
+func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	a := &p.Arrival
 	timed := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	if p.MayFindMoreHits(t) {
@@ -94,7 +94,7 @@ func traceFindings(p *Plan, prepared *work.Prepared, t trace.Trace, found *metri
 		found.Join(evenArrivals(t)...)
 	}
 	imageSettings(p, t.Report(), found)
-	ofWork, err := prepared.Findings()
+	ofWork, err := work.Findings(t, *a)
 	found.Join(ofWork...)
 	if err := cmp.Or(err, fieldFindings(p, t, found)); err != nil {
 		return err

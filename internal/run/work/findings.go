@@ -8,16 +8,15 @@ import (
 )
 
 // Findings returns what copies change about the trace, and names the settings that it gives nothing to act on.
-func (p *Prepared) Findings() (metrics.Findings, error) {
-	findings, err := workload.CopyFindings(p.Timed, p.Arrival)
+func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
+	findings, err := workload.CopyFindings(t, a)
 	if err != nil {
 		return nil, err
 	}
 
-	a := p.spec.Arrival
 	hasKind := map[trace.Kind]bool{}
 	if a.Tools != "" || a.Think != "" {
-		err = trace.Each(p.Played, func(task *trace.Task) error {
+		err = trace.Each(t, func(task *trace.Task) error {
 			for i := range task.Nodes {
 				hasKind[task.Nodes[i].Kind] = true
 			}
@@ -31,18 +30,25 @@ func (p *Prepared) Findings() (metrics.Findings, error) {
 		findings.Join(metrics.NoEffect("arrival.think", "this trace has no waits"))
 	}
 
-	report := p.Timed.Report()
+	report := t.Report()
 	if a.Turns != workload.TurnsAfterPrevious && report.Independent {
 		findings.Join(metrics.NoEffect("arrival.turns", "no request of this trace waits for another"))
 	}
-	if a.IdleCaps != nil && p.Played.Report().Independent {
+	if a.IdleCaps != nil && report.Independent && a.Users == nil { // users join the requests of a session
 		findings.Join(metrics.NoEffect("arrival.idle_caps", "no request of this trace waits for another"))
 	}
+	return findings, err
+}
+
+// DurationFindings names a duration that outlasts the tasks of an open loop.
+func (p *Prepared) DurationFindings() (findings metrics.Findings) {
+	a := p.spec.Arrival
+	report := p.Timed.Report()
 	fillsDuration := a.Mode != workload.ModeTrace || (p.Generated != nil && a.Rate != nil)
 	if a.Profile != nil && !fillsDuration && report.LastMs <= traceTimeAtEnd(report, a) {
 		findings.Join(metrics.NoEffect("--duration", "all tasks start before its end, and an open loop does not repeat them"))
 	}
-	return findings, err
+	return findings
 }
 
 // DescribeGenerated restates the load of generated traffic in a summary that the driver has described, and says why
