@@ -268,7 +268,7 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 func TestEachAPIKeepsItsFormOfAnEqualSystemPrompt(t *testing.T) {
 	s := start(t, script(`{"content":[{"type":"text","text":"b"}],`+counted+`}`, says("d")))
 	s.post("/v1/messages", `{"model":"m","system":"Be brief.","messages":[{"role":"user","content":"a"}]}`)
-	s.post(chatPath, `{"model":"m","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"c"}]}`)
+	s.post(chatPath, `{"model":"m","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"c"}]}`, "X-Reprise-Task", "b")
 	all, _, _ := s.finish()
 	for i, path := range []string{"system.0", "system.0.content"} {
 		if text := all[i].Nodes[0].Details.Messages; gjson.GetBytes(text, path).Str != "Be brief." {

@@ -59,9 +59,9 @@ func (t timeline) contactsOf(first *item) (contacts []contact) {
 	startGapMs := math.Inf(1)
 	if n := t.countEndedBy(first.start); n > 0 {
 		previous := t.byEnd[n-1]
-		tookMs := previous.end - previous.start
+		isTimed := previous.end-previous.start >= overheadMs
 		startGapMs = first.start - previous.end
-		if previous.family.unnamed && tookMs >= overheadMs && startGapMs < t.contactMs(previous, tookMs) {
+		if previous.family.unnamed && isTimed && startGapMs < t.contactMs(previous, previous.start, previous.end) {
 			contacts = append(contacts, contact{first, previous})
 		}
 	}
@@ -74,7 +74,7 @@ func (t timeline) contactsOf(first *item) (contacts []contact) {
 	}
 	next := following[0]
 	waitStartMs := next.continues.end
-	limitMs := t.contactMs(last, next.start-waitStartMs)
+	limitMs := t.contactMs(last, waitStartMs, next.start)
 	if next.start-last.end >= limitMs || (!next.family.unnamed && first.start < waitStartMs) {
 		return contacts
 	}
@@ -99,7 +99,7 @@ func (t timeline) withBranches(contacts []contact) []contact {
 			continue
 		}
 		waitStartMs := next.continues.end
-		for _, branch := range startingNear(t.byStart, c.firstCall.start, t.contactMs(c.firstCall, next.start-waitStartMs)) {
+		for _, branch := range startingNear(t.byStart, c.firstCall.start, t.contactMs(c.firstCall, waitStartMs, next.start)) {
 			isFree := branch.opensUnnamedTask() && !hasContact[branch]
 			if isFree && branch.start >= waitStartMs && lastToEnd(branch.family.calls).end <= next.start {
 				hasContact[branch] = true
@@ -110,14 +110,15 @@ func (t timeline) withBranches(contacts []contact) []contact {
 	return contacts
 }
 
-// contactMs returns how soon after o's end a call that has waited for waitMs must start to touch o. The limit is at
-// most a tenth of the mean time between the other ends during o, so that chance contacts stay rare at any load.
-func (t timeline) contactMs(o *item, waitMs float64) float64 {
-	otherEnds := t.countEndedBy(o.end) - t.countEndedBy(o.start) - 1
-	if otherEnds <= 0 {
-		return reactionMs(waitMs)
+// contactMs returns how soon after o's end a call that has waited from startMs to endMs must start to touch o. The limit
+// is at most a tenth of the mean time between the ends of other calls, so that chance contacts stay rare at any load.
+func (t timeline) contactMs(o *item, startMs, endMs float64) float64 {
+	limitMs := reactionMs(endMs - startMs)
+	sinceMs := min(o.start, startMs)
+	if otherEnds := t.countEndedBy(o.end) - t.countEndedBy(sinceMs) - 1; otherEnds > 0 {
+		limitMs = min(limitMs, (o.end-sinceMs)/float64(10*otherEnds))
 	}
-	return min(reactionMs(waitMs), (o.end-o.start)/float64(10*otherEnds))
+	return limitMs
 }
 
 func (t timeline) countEndedBy(ms float64) int {

@@ -86,8 +86,14 @@ func (b *builder) readNextCall(it, before *item) {
 		it.launch = before.launch
 	}
 
+	it.readNewMessages(before)
+	if len(it.newResults) > 0 && before.resultCall == nil {
+		before.resultCall = it
+	}
+
+	// The first call with a tool's result has waited for that tool, whatever other branches did meanwhile.
 	latest := it.conversation.latestCall
-	it.goesBack = before.nextCall != it && latest.start >= before.end && latest.end <= it.start
+	it.goesBack = latest != before && before.resultCall != it && latest.start >= before.end && latest.end <= it.start
 	if it.goesBack {
 		it.inputs = append(it.inputs, latest)
 	}
@@ -95,10 +101,6 @@ func (b *builder) readNextCall(it, before *item) {
 		return
 	}
 
-	it.readNewMessages(before)
-	if len(it.newResults) > 0 && before.resultCall == nil {
-		before.resultCall = it
-	}
 	if it.isUserTurn && it.origin == nil && it.matchedBy != Dropped { // origin: the prompt was looked up before
 		isOtherAgent := func(by *item) bool { return by.family == it.family && by.conversation != it.conversation }
 		if d := b.delegation(it, isOtherAgent); d != nil {

@@ -86,6 +86,10 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 			turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 1010, 2000, ``),
 			turnOf(1, "uau", 2010, 3000, ``), turnOf(2, "uau", 3010, 4000, ``),
 		}, "j/3", "j/2+10"},
+		"back to an older branch": {calls{
+			turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 2000, 3000, ``),
+			with(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)), turnOf(1, "uauau", 9000, 9900, ``),
+		}, "j/3", "j/1/w+0[j/1+0 j/2+0]"},
 		"a debate": {calls{
 			turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 5, 2000, ``),
 			turnOf(1, "uau", 2010, 3000, `"quotes":[{"of":2}]`), turnOf(2, "uau", 2015, 3000, `"quotes":[{"of":1}]`),
@@ -168,24 +172,34 @@ func TestPeersShareTheirPreambleOrTheirTools(t *testing.T) {
 	}
 }
 
+// unrelatedUsers returns the calls of users who arrive at random. Every third makes one short call, and the others chat.
+func unrelatedUsers(users, systemPrompts int, usersPerSecond float64) (calls []*journal.Call) {
+	random := rand.New(rand.NewPCG(1, 2))
+	arrivalMs := 0.0
+	for user := range users {
+		arrivalMs += random.ExpFloat64() * 1000 / usersPerSecond
+		system := fmt.Sprintf(`"system":{"digest":%d}`, 1+user%systemPrompts)
+		if user%3 == 0 {
+			calls = append(calls, turnOf(user+1, "u", arrivalMs, arrivalMs+60, system))
+			continue
+		}
+
+		startMs := arrivalMs
+		for turn := range 1 + random.IntN(12) {
+			endMs := startMs + float64(2000+random.IntN(4000))
+			calls = append(calls, turnOf(user+1, "u"+strings.Repeat("au", turn), startMs, endMs, system))
+			startMs = endMs + float64(3000+random.IntN(12000))
+		}
+	}
+	return calls
+}
+
 func TestUnrelatedUsersStayApartAtAnyLoad(t *testing.T) {
 	const users = 300
 	for _, systemPrompts := range []int{3, users} {
 		for _, usersPerSecond := range []float64{0.1, 1, 10, 100} {
-			random := rand.New(rand.NewPCG(1, 2))
-			var calls []*journal.Call
-			arrivalMs := 0.0
-			for user := range users {
-				arrivalMs += random.ExpFloat64() * 1000 / usersPerSecond
-				system := fmt.Sprintf(`"system":{"digest":%d}`, 1+user%systemPrompts)
-				startMs := arrivalMs
-				for turn := range 1 + random.IntN(3) {
-					endMs := startMs + float64(2000+random.IntN(4000))
-					calls = append(calls, turnOf(user+1, "u"+strings.Repeat("au", turn), startMs, endMs, system))
-					startMs = endMs + float64(3000+random.IntN(12000))
-				}
-			}
-			expect.Same(t, []any{systemPrompts, usersPerSecond}, built(calls...).Size.Tasks, users)
+			r := built(unrelatedUsers(users, systemPrompts, usersPerSecond)...)
+			expect.Same(t, []any{systemPrompts, usersPerSecond}, r.Size.Tasks, users)
 		}
 	}
 }
