@@ -27,7 +27,7 @@ func TestAnAnswerIsFoundWhereverAnAgentPutsIt(t *testing.T) {
 		{"a label of every system prompt", system("9:00. Say: " + summary), summary, system("9:01. Say: " + summary), 2},
 	} {
 		s := start(t, script(says(c.answer)))
-		s.post(chatPath, c.first)
+		s.post(chatPath, c.first, "X-Reprise-Task", "job") // so that only text can join the calls, and not their timing
 		s.post(chatPath, c.second)
 		if tasks, _, _ := s.finish(); len(tasks) != c.tasks {
 			t.Errorf("%s: %s", c.name, outline(tasks))
