@@ -27,7 +27,7 @@ type question struct {
 
 var questions = []question{{"TPOT between the loads", 3}, {"TTFT between the loads", 22}, {"capacity", 8}, {"TPOT at other lengths", 4.5}}
 
-// mostRefusedPercent is the share of the servers whose fit may be refused. fit refuses a factor beyond 2, since it
+// mostRefusedPercent is the share of the servers whose fit may be refused. fit refuses an extreme factor, since it
 // cannot tell a server that is so far off from a wrong description.
 const mostRefusedPercent = 5
 

@@ -187,7 +187,7 @@ func cardNotes(c *fit.Card) []string {
 	r, factor := c.Requests, c.Weights[0]
 	notes := []string{fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.Factor(factor))}
 	if t := terms.Of(c); t != terms.None {
-		notes[0] = fmt.Sprintf("On your servers, %s. Other GPUs, engines, layouts and number formats get one factor, %s.", t.Times(factor), fitting.Factor(factor))
+		notes[0] = fmt.Sprintf("On your servers, %s.", t.Times(factor))
 	}
 	if !r.KeptRequestTime() {
 		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.", human.Duration(r.RequestUs/1000)))

@@ -172,7 +172,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	if err := f.match(ctx, !focus.Queued); err != nil {
 		return nil, err
 	}
-	if focus.Queued && like.With == "" && f.ratio(0, ttft) > refusedFactor {
+	if focus.Queued && like.With == "" && f.ratio(0, ttft) > rareFactor {
 		return nil, nil
 	}
 	var set []keys.Assignment

@@ -140,7 +140,7 @@ func (f *fitter) solve(ctx context.Context, before []simulated) error {
 	if err := f.fitImageTime(ctx); err != nil {
 		return err
 	}
-	if beyond(f.at.factor, 2*refusedFactor) { // The fit will be refused whatever refine finds.
+	if f.at.factor < minFactor/2 || f.at.factor > 2*maxFactor { // The fit will be refused whatever refine finds.
 		return nil
 	}
 	if err := f.estimateTokenTime(ctx); err != nil {

@@ -190,9 +190,14 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 		t.Errorf("a PCIe card: %v", f)
 	}
 
-	slow := logFrom("latency.speedup=0.33")
-	if _, err := correct(t, slow, small()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.33") {
-		t.Errorf("a factor of 3: %v", err)
+	o = mustCorrect(t, logFrom("latency.speedup=0.4"), small())
+	if !near(o.Card.Weights[0], 2.5, 0.02) || !o.Findings.Has("description_in_doubt") {
+		t.Errorf("a factor of 2.5: got %v with %v", o.Card.Weights, o.Findings)
+	}
+
+	slow := logFrom("latency.speedup=0.3")
+	if _, err := correct(t, slow, small()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.3") {
+		t.Errorf("a factor of 3.3: %v", err)
 	}
 	o = mustCorrect(t, slow, small("latency.speedup=0.35"))
 	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}, {"latency.gpu=h800"}} {

@@ -29,8 +29,8 @@
 //
 // A log has a median TPOT of 20 ms and a TTFT of 200 ms, and its simulation has 16 ms and 120 ms. Slower
 // passes make the batches larger, so a factor slightly below 20 ÷ 16 matches the TPOT. If the engine then
-// takes 150 ms to the first token, the time per request is about 50 ms. Had the log shown a TPOT of 48 ms,
-// the fit would be refused, because a factor beyond 2 means that the description is probably wrong.
+// takes 150 ms to the first token, the time per request is about 50 ms. Had the log shown a TPOT of 80 ms,
+// the fit would be refused, because a factor above 3 means that the description is probably wrong.
 //
 // # Where a new check goes
 //

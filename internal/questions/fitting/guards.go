@@ -25,7 +25,10 @@ import (
 // mistakes pass: fp8 weights that are described as bf16 change the factor by only about a quarter.
 const (
 	doubtedFactor = 1.4
-	refusedFactor = 2
+	rareFactor    = 2
+	// A correction is refused outside these limits. They are not symmetric, because a slow host or a poor kernel
+	// can slow a server down a great deal, whereas the GPU limits how fast it can be.
+	minFactor, maxFactor = 0.5, 3
 	// maxMedianError is the error of a load's primary metric beyond which the fit is refused.
 	maxMedianError = 0.15
 	// reuseApart is the difference in the cached share of the prompts that shows another cache or router.
@@ -45,18 +48,26 @@ func distance(factor float64) float64 { return max(factor, 1/factor) }
 
 func beyond(factor, limit float64) bool { return distance(factor) > limit }
 
+// isRefusedFactor reports whether a factor is too far from 1 for a correction.
+func isRefusedFactor(factor float64) bool { return factor < minFactor || factor > maxFactor }
+
+// isDoubtedFactor reports whether a factor gets a caution. The range of real servers excuses all but a rare one.
+func isDoubtedFactor(factor float64, inRange bool) bool {
+	return beyond(factor, rareFactor) || (beyond(factor, doubtedFactor) && !inRange)
+}
+
 // Factor formats a factor on the passes.
 func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 64) }
 
 const checkDescription = "Check the GPU, the layout and the number of instances"
 
-// judge returns the findings of a finished fit, and an error if it must not be used. A factor beyond 2 is refused,
-// and so is a primary metric that stays 15 % off. A factor beyond 1.4 is doubted. The factor is relative to
+// judge returns the findings of a finished fit, and an error if it must not be used. That is so for a factor outside
+// its limits, and for a primary metric that stays 15 % off. The factor is relative to
 // latency.speedup, so a user who is sure of the description can state the value that the refusal suggests.
 func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
 	factor, requests := f.at.factor, 0
 	for i, l := range f.loads {
-		if l.Doubt.Text != "" && !l.Doubt.Coarse && beyond(factor, refusedFactor) {
+		if l.Doubt.Text != "" && !l.Doubt.Coarse && isRefusedFactor(factor) {
 			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
 		}
 		if l.Doubt.Text != "" {
@@ -73,7 +84,7 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		found.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(requests, "request"))
 	}
 	hitsExplain := factor < 1 && found.Has("reuse_differs") // Cache hits are likelier than a wrong GPU.
-	if beyond(factor, refusedFactor) {
+	if isRefusedFactor(factor) {
 		size := Factor(factor)
 		if distance(factor) >= largestFactor {
 			size = "at least " + size
@@ -95,13 +106,13 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		return found, fmt.Errorf("%s: with the best %s, the %s %s is still off by %s, so the stated configuration is probably wrong. %s, and that all files are from the same servers",
 			l.Name, best, l.StatisticOf(primaryMetric(l).name), primaryMetric(l).name, human.Percent(off), checkDescription)
 	}
-	if beyond(factor, doubtedFactor) && !f.inRange && !hitsExplain {
+	if isDoubtedFactor(factor, f.inRange) && !hitsExplain {
 		var doubt metrics.Findings
 		link, remedy := f.plan.Pools[0].AssumedLink()
 		text := human.Join(" ", "Few servers are this far off.", checkDescription+f.neighbours(ctx)+".", link, remedy.Text)
 		doubt.Join(metrics.Finding{Code: "description_in_doubt", Text: text, Advice: remedy})
 		found = append(doubt, found...)
-	} else if t := f.at.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return beyond(term, refusedFactor) }) {
+	} else if t := f.at.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return beyond(term, rareFactor) }) {
 		found.Add("description_in_doubt", "The correction exceeds a factor of 2 in prefill or decode alone. %s, and that all files are from the same servers.", checkDescription)
 	}
 	return found, nil

@@ -183,9 +183,9 @@ func (l *Logged) Fit() (*Outcome, error) {
 	const check = "Check the GPU and the model"
 	factor := l.Speed.Factor
 	o := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
-	if beyond(factor, refusedFactor) {
+	if isRefusedFactor(factor) {
 		o.Refusal = l.servers.refuseFactor(factor, Factor(factor), wrongDescription, check+namedFactors(l.neighbours()))
-	} else if beyond(factor, doubtedFactor) && !l.isInRange() {
+	} else if isDoubtedFactor(factor, l.isInRange()) {
 		o.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", check, namedFactors(l.neighbours()))
 	}
 	if l.Speed.DecodeOnly {

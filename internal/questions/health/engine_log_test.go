@@ -286,19 +286,35 @@ func TestAServerThatComputesNothingIsNotAsFastAsExpected(t *testing.T) {
 	}
 }
 
+func fitLog(t *testing.T, text string, set []string) *fitting.Outcome {
+	t.Helper()
+	log, err := enginelog.Read("a.log", strings.NewReader(text), nil)
+	expect.NoError(t, err)
+	base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
+	expect.NoError(t, err)
+
+	server, err := fitting.ReadLog(base, log)
+	expect.NoError(t, err)
+	outcome, err := server.Fit()
+	expect.NoError(t, err)
+	return outcome
+}
+
+func TestFitTakesTheLogOfAServerThatIsUpToThreeTimesSlower(t *testing.T) {
+	for factor, isRefused := range map[float64]bool{0.45: true, 2.1: false, 2.9: false, 3.2: true} {
+		text, set := loggedAt(t, "Qwen/Qwen3-8B", factor)
+		outcome := fitLog(t, text, set)
+		expect.Equal(t, factor, outcome.Refusal != nil, isRefused)
+		expect.Equal(t, factor, outcome.Findings.Has("description_in_doubt"), !isRefused)
+	}
+}
+
 func TestFitDoubtsNoSpeedThatIsNormal(t *testing.T) {
 	for model, isNormal := range map[string]bool{"Qwen/Qwen3-8B": false, "Qwen/Qwen3-30B-A3B": true} {
 		text, set := loggedAt(t, model, 1.48)
 		h, err := explainLog(t, text, set...)
 		expect.NoError(t, err)
-		log, err := enginelog.Read("a.log", strings.NewReader(text), nil)
-		expect.NoError(t, err)
-		base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
-		expect.NoError(t, err)
-		server, err := fitting.ReadLog(base, log)
-		expect.NoError(t, err)
-		o, err := server.Fit()
-		expect.NoError(t, err)
+		o := fitLog(t, text, set)
 		expect.Equal(t, model, []bool{*h.Normal, o.Findings.Has("description_in_doubt")}, []bool{isNormal, !isNormal})
 	}
 }
