@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -17,6 +18,13 @@ import (
 // needs no models. Pools that do not use the calibrated roofline get no such finding.
 func Unmeasured(plan *Plan, p90Prompt int64) metrics.Findings {
 	return unmeasured(deployments(plan, p90Prompt))
+}
+
+// IsInMeasuredRegion reports whether published runs, or the user's own, cover a plan's kind of deployment. Unlike
+// [Unmeasured], it ignores how thinly the model was measured, since that is no reason to prefer another fleet.
+func IsInMeasuredRegion(plan *Plan, p90Prompt int64) bool {
+	pools := deployments(plan, p90Prompt)
+	return measurementGaps(pools) == nil && !isDisaggregated(pools)
 }
 
 // RangeOf returns the range to expect of real servers for a figure of a plan. ok is false unless all pools use
@@ -49,28 +57,52 @@ func (c *checked) rangeOf(figure string) calibration.Range {
 	if figure == calibration.TPOT && correctionHolds {
 		return calibration.Corrected(c.carried)
 	}
-	return c.Range(figure)
+
+	deployment := c.Deployment
+	if c.corrected && c.Unmeasured() == "" { // the user has measured the model's kernels
+		deployment.Traits &^= calibration.NewerAttention
+	}
+	return deployment.Range(figure)
 }
 
-func unmeasured(list []checked) (found metrics.Findings) {
-	var gaps []string
-	for i := range list {
-		if !list[i].measuredByUser() {
-			gaps = lists.AppendMissing(gaps, list[i].Gaps()...)
+// measurementGaps lists the ways in which pools lie outside both the published runs and the user's own.
+func measurementGaps(pools []checked) (gaps []string) {
+	for i := range pools {
+		if !pools[i].measuredByUser() {
+			gaps = lists.AppendMissing(gaps, pools[i].Gaps()...)
 		}
 	}
-	if gaps != nil {
-		doubt := "This run has " + strings.Join(gaps, ", and ") + ". No measurement of that kind has checked the predictions, so its times are less certain"
-		remedy := advice.On("", "benchmark your server, and give the result to reprise fit")
-		if i := slices.IndexFunc(list, func(c checked) bool { return c.link != "" }); i >= 0 {
-			found.Add("unmeasured", "%s. %s %s", doubt, list[i].link, advice.On("", "%s Or %s.", list[i].linkRemedy, remedy))
+	return gaps
+}
+
+func isDisaggregated(pools []checked) bool {
+	return slices.ContainsFunc(pools, func(c checked) bool { return c.Traits&calibration.Disaggregated != 0 })
+}
+
+// unmeasured returns at most one finding, with every reason why the times of some pools are less certain.
+func unmeasured(pools []checked) (findings metrics.Findings) {
+	var modelWarning string
+	if slices.ContainsFunc(pools, func(c checked) bool { return c.IsThinlyMeasured() && !c.corrected }) {
+		modelWarning = "Few measurements cover " + calibration.ThinlyMeasuredModels + ", and their speed depends strongly on the engine's version"
+	}
+	remedy := advice.On("", "benchmark your server, and give the result to reprise fit")
+
+	switch gaps := measurementGaps(pools); {
+	case gaps != nil:
+		gapWarning := "This run has " + strings.Join(gaps, ", and ") + ". No measurement of that kind has checked the predictions, so its times are less certain"
+		warning := human.Join(". ", gapWarning, modelWarning)
+		if i := slices.IndexFunc(pools, func(c checked) bool { return c.link != "" }); i >= 0 {
+			findings.Add("unmeasured", "%s. %s %s", warning, pools[i].link, advice.On("", "%s Or %s.", pools[i].linkRemedy, remedy))
 		} else {
-			found.Add("unmeasured", "%s: %s.", doubt, remedy)
+			findings.Add("unmeasured", "%s: %s.", warning, remedy)
 		}
-	} else if slices.ContainsFunc(list, func(c checked) bool { return c.Traits&calibration.Disaggregated != 0 }) {
-		found.Add("unmeasured", "Few real deployments with P/D disaggregation have been measured: replay the trace on one prefill and one decode instance before you rely on it.")
+	case isDisaggregated(pools):
+		warning := human.Join(". ", modelWarning, "Few real deployments with P/D disaggregation have been measured")
+		findings.Add("unmeasured", "%s: replay the trace on one prefill and one decode instance before you rely on it.", warning)
+	case modelWarning != "":
+		findings.Add("unmeasured", "%s: %s.", modelWarning, remedy)
 	}
-	return found
+	return findings
 }
 
 // deployments describes the pools that use the calibrated roofline.

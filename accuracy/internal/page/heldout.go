@@ -96,10 +96,21 @@ func heldOutTable(list []results.Row, header string, name func(*results.Row) str
 
 // summaryTable formats the errors by figure, also with each publisher counted once.
 func summaryTable(list []results.Row) string {
-	return rows("| figure | "+heldOutColumns+" | each source once |", grouped(list, kindOf, func(some []*results.Row) string {
+	cells := func(some []*results.Row) string {
 		medians := publisherMedians(some)
 		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(some), fit.Median(medians), len(medians))
-	}))
+	}
+
+	lines := slices.Concat(grouped(list, kindOf, cells), grouped(list, thinlyMeasuredKind, cells))
+	return rows("| figure | "+heldOutColumns+" | each source once |", lines)
+}
+
+// thinlyMeasuredKind names the further row of the summary in which the TPOT of a thinly measured model counts.
+func thinlyMeasuredKind(r *results.Row) string {
+	if !r.IsThinlyMeasured() || r.Figure != calibration.TPOT || r.Prompt > calibration.LongPrompt {
+		return ""
+	}
+	return "TPOT, only " + calibration.ThinlyMeasuredModels
 }
 
 // coverage returns the cells that say how often the printed range of a figure holds.

@@ -124,11 +124,11 @@ func spread(byPublisher map[string][]float64, tail float64) (low, high float64) 
 }
 
 // Coverage counts, by publisher, the values of a figure and those of them that lie in their range. Both
-// the fit and the range are made without that publisher.
+// the fit and the range are made without that publisher. Thinly measured models get a wider range, and do not count.
 func Coverage(rows []Row, figure string) map[string][2]int {
 	counts := map[string][2]int{}
 	for i := range rows {
-		if rows[i].Figure == figure {
+		if rows[i].Figure == figure && !rows[i].IsThinlyMeasured() {
 			counts[rows[i].Source] = [2]int{}
 		}
 	}
@@ -137,7 +137,7 @@ func Coverage(rows []Row, figure string) map[string][2]int {
 		ranges, n := map[calibration.Class]calibration.Range{}, [2]int{}
 		for i := range rows {
 			row, class := &rows[i], rows[i].Class()
-			if row.Source != publisher || row.Figure != figure {
+			if row.Source != publisher || row.Figure != figure || row.IsThinlyMeasured() {
 				continue
 			}
 			if _, known := ranges[class]; !known {

@@ -57,3 +57,24 @@ func TestSGLangHasTheTermsOfVLLMWhereRunsAreFew(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMoEModelsGetWiderRangesForNewerAttention(t *testing.T) {
+	scope := Scope{Vendor: NVIDIA, Generation: "hopper", GPU: "h200-sxm", Engine: "vllm", Layout: Tensor}
+	for _, kind := range []string{Dense, Mixture} {
+		scope.Kind = kind
+		reference := Deployment{Scope: scope, GPUs: 1}
+		if kind == Mixture {
+			reference.GPU = "an unmeasured GPU"
+		}
+
+		for _, attention := range []Traits{Linear, Sparse, Compressed} {
+			for _, figure := range []string{TPOT, TTFT} {
+				got := Deployment{Scope: scope, GPUs: 1, Traits: attention}.Range(figure)
+				want := reference.Range(figure)
+				if got.Low != want.Low || got.High != want.High {
+					t.Errorf("%s with %s attention: got %+v, want %+v", kind, attention, got, want)
+				}
+			}
+		}
+	}
+}

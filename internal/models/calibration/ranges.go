@@ -100,22 +100,30 @@ const (
 	newVendorMargin  = 1.5 // its GPUs borrow all their kernel laws from another vendor's
 )
 
-// Range returns the range of TPOT or TTFT. That of a deployment that is [Deployment.Unmeasured] spans
-// those of its class and of [Outside], and a margin.
+// Range returns the range of TPOT or TTFT. That of a deployment that is [Deployment.Unmeasured] or
+// [Deployment.IsThinlyMeasured] spans those of its class and of [Outside], and a margin.
 func (d Deployment) Range(figure string) Range {
 	class, margin := d.Class(), unmeasuredMargin
 	if class.Vendor == "" {
 		class.Vendor = NVIDIA
 		margin = newVendorMargin
 	}
-	r, missing := rangeOf(figure, class), d.Unmeasured()
-	if missing == "" {
+	r := rangeOf(figure, class)
+
+	var reason string
+	switch missing := d.Unmeasured(); {
+	case missing != "":
+		reason = "there are no measurements of " + missing
+	case d.IsThinlyMeasured():
+		reason = "few measurements cover " + ThinlyMeasuredModels
+	default:
 		return r
 	}
+
 	outside := rangeOf(figure, Outside)
 	return Range{
 		Figure: figure, Class: class, Low: min(r.Low, outside.Low) / margin, High: max(r.High, outside.High) * margin,
-		Like: "an estimate, since there are no measurements of " + missing,
+		Like: "an estimate, since " + reason,
 	}
 }
 

@@ -45,6 +45,12 @@ const (
 	Images // in the prompts; no run of the fit has any
 )
 
+// NewerAttention holds the kinds of attention for which each family of models has its own kernels.
+const NewerAttention = Linear | Sparse | Compressed
+
+// ThinlyMeasuredModels names the models of [Deployment.IsThinlyMeasured] in a sentence.
+const ThinlyMeasuredModels = "MoE models with linear, sparse or compressed attention"
+
 // traitWords has the name of each trait in a table and in a sentence.
 var traitWords = [...][2]string{
 	{"disaggregated", "P/D disaggregation"}, {"speculative", "speculative decoding"}, {"offload", "KV offload"},
@@ -118,6 +124,10 @@ func (all Region) measured(s Scope, traits Traits) bool {
 
 // Unmeasured names what sets d apart from all runs of the built-in fit, or returns "".
 func (d Deployment) Unmeasured() string { return Region(region()).Lacks(d) }
+
+// IsThinlyMeasured reports whether d has a MoE model with [NewerAttention]. Their kernels change quickly, so the few
+// measured runs say little about another family or engine version, even inside the region.
+func (d Deployment) IsThinlyMeasured() bool { return d.Kind == Mixture && d.Traits&NewerAttention != 0 }
 
 // Gaps lists the ways of [Deployment.Unmeasured] one by one.
 func (d Deployment) Gaps() []string { return Region(region()).gaps(d) }

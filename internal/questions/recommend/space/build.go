@@ -186,7 +186,7 @@ func (b *builder) addGrid(base *config.Base, outer choice, f *fleetGrid) error {
 
 // addWhole adds a shape that is sized as a whole: one pool, or buckets.
 func (b *builder) addWhole(f *commonChoice, router choice, start *startUp) {
-	isMeasured := run.Unmeasured(start.plan, int64(b.scope.Traffic.PromptQuantile(0.9))) == nil
+	isMeasured := run.IsInMeasuredRegion(start.plan, int64(b.scope.Traffic.PromptQuantile(0.9)))
 	h := &Shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: isMeasured}
 	if len(h.pools) > 1 {
 		h.Kind = SeveralBuckets

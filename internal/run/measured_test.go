@@ -1,0 +1,45 @@
+package run
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/models/calibration"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+const (
+	sparseMoE   = "vllm h200-sxm deepseek-v3.2 8"
+	ordinaryMoE = "vllm h200-sxm deepseek-v3 8"
+)
+
+func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
+	single := Of(named(t, sparseMoE))
+	pair := Of(named(t, sparseMoE, prefilling), named(t, sparseMoE, decoding))
+	for name, c := range map[string]struct {
+		plan     *Plan
+		prompt   int64
+		finding  string
+		inRegion bool
+	}{
+		"other attention": {Of(named(t, ordinaryMoE)), 1000, "", true},
+		"one pool":        {single, 1000, "Few measurements cover*engine's version: benchmark", true},
+		"huge prompts":    {single, 1e6, "prompts of*Few measurements cover", false},
+		"a pair":          {pair, 1000, "Few measurements cover*P/D disaggregation", false},
+	} {
+		expect.Says(t, name, textOf(Unmeasured(c.plan, c.prompt)), c.finding)
+		expect.Equal(t, name, IsInMeasuredRegion(c.plan, c.prompt), c.inRegion)
+	}
+}
+
+func TestAFitGivesAThinlyMeasuredModelTheRangesOfOthers(t *testing.T) {
+	ordinary := deployments(Of(named(t, ordinaryMoE)), 1000)
+	for _, carried := range []bool{false, true} {
+		pools := deployments(Of(named(t, sparseMoE)), 1000)
+		pools[0].corrected = true
+		pools[0].carried = carried
+
+		expect.Says(t, "finding", textOf(unmeasured(pools)), "")
+		expect.Equal(t, "TPOT", widest(pools, calibration.TPOT), calibration.Corrected(carried))
+		expect.Equal(t, "TTFT", widest(pools, calibration.TTFT), widest(ordinary, calibration.TTFT))
+	}
+}
