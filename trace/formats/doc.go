@@ -17,8 +17,9 @@
 //     play, or connected rows.
 //   - applied-compute: num_turns, input_prompt_length, assistant_response_length, tool_call_output_length,
 //     tool_call_latency, final_assistant_response_length. Times: s, for tools only. Prompt: added. Task: a row.
-//   - dynamo: request_end, tool_end and tool_error events; agent_context, request.replay. Times: Unix ms.
-//     Prompt: whole, with an id for each started block. Task: a request, or a session with its children.
+//   - dynamo: request_end, tool_end and tool_error events; agent_context, request.replay,
+//     request.cached_tokens. Times: Unix ms. Prompt: whole, with an id for each started block. Task: a request,
+//     or a session with its children.
 //   - weka: requests[]: t, in, out, hash_ids, api_time, input_types, sub-agents. Times: s. Prompt: whole,
 //     with an id for each full block; ids hold only within a conversation. Task: a conversation, released
 //     at 0.
@@ -38,7 +39,7 @@
 //   - llmservingsim-run: arrival_time, queued_ts, first_token_ts, last_token_ts. Times: Unix s. Prompt:
 //     whole. Task: a request.
 //   - vllm-vcr: arrival_ms, prompt_tokens, output_tokens, block_hashes, mm_hashes, ttft_ms, itl_ms,
-//     itl_tokens. Times: ms. Prompt: whole, with an id for each full block. Task: a request; with
+//     itl_tokens, cached_tokens. Times: ms. Prompt: whole, with an id for each full block. Task: a request; with
 //     --sessions, requests whose hashes continue each other.
 //   - vllm-bench: input_lens, output_lens, start_times, ttfts, itls. Times: s. Prompt: whole. Task: a
 //     request.

@@ -93,3 +93,26 @@ func TestAnEstimateThatTheServerDidNotConfirmShowsBothHitRates(t *testing.T) {
 		expect.Same(t, cached, strings.Contains(SharingNote(recording), both), want)
 	}
 }
+
+func TestMoreCachedTokensThanTheHashesShareShowBothHitRates(t *testing.T) {
+	rowForms := map[string]string{
+		"dynamo": `{"schema":"dynamo.request.trace.v1","event_type":"request_end","event_time_unix_ms":%[1]d,"request":{"request_id":"r%[1]d",` +
+			`"output_tokens":9,"replay":{"trace_block_size":100,"input_length":%d,"input_sequence_hashes":%s}%s}}` + "\n",
+		"vllm-vcr": `{"arrival_ms":%d,"output_tokens":9,"ttft_ms":1,"prompt_tokens":%d,"block_hashes":%s%s}` + "\n",
+	}
+
+	// The prompts share 200 of their 1,000 tokens. The limit is 1 − (0.8 − 0.02) ÷ 1.2 = 35 %.
+	notesByCount := map[string]string{"null": "", "0": "", "340": "", "360": "only 20.0*reported 36.0"}
+	for format, form := range rowForms {
+		for count, want := range notesByCount {
+			text := fmt.Sprintf(form, 1, 200, "[1,2]", "")
+			text += fmt.Sprintf(form, 2, 800, "[1,2,3,4,5,6,7,8]", `,"cached_tokens":`+count)
+			path := filepath.Join(t.TempDir(), "trace.jsonl")
+			expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+
+			source, err := formats.Open([]string{path}, formats.Options{Format: format, BlockSize: 100})
+			expect.NoError(t, err)
+			expect.Says(t, format+" "+count, SharingNote(source), want)
+		}
+	}
+}

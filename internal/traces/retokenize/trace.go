@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
-	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -56,11 +55,11 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	return r, nil
 }
 
-// SharingNote says what the tasks of a recording without token ids share until it is converted. It is
-// empty for other traces.
+// SharingNote says what the tasks of a recording without token ids share until it is converted, or that a
+// trace's prefixes contradict its cached tokens. It is empty for other traces.
 func SharingNote(source trace.Trace) string {
 	h := source.Header()
-	if note := overestimateNote(source); note != "" {
+	if note := hitRateNote(source); note != "" {
 		return note
 	}
 	if h.Source.Format != "record" || h.Depth == trace.Tokens || source.Report().Tasks < 2 {
@@ -74,22 +73,6 @@ func SharingNote(source trace.Trace) string {
 		sharing += " (its server reported no cache hit at all)"
 	}
 	return "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
-}
-
-// overestimateNote gives both hit rates if the server of a recording without token ids reported far fewer cached tokens
-// than its estimated prefixes give, and is empty otherwise.
-func overestimateNote(source trace.Trace) string {
-	const factor, margin = 1.2, 0.02 // on the share of the prompts that must be computed
-	h, reported := source.Header(), source.Report().RecordedHitRatio()
-	if !slices.Contains([]string{"record", "otlp"}, h.Source.Format) || h.Depth == trace.Tokens || reported == nil {
-		return ""
-	}
-	estimated, err := transform.ReuseOf(source)
-	if err != nil || 1-*reported <= float64(factor*(1-estimated))+margin { // the run itself will meet the error
-		return ""
-	}
-	return fmt.Sprintf("the recording's estimated prefixes give a hit rate of %.1f %%, but its server reported only %.1f %%, "+
-		"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*estimated, 100**reported)
 }
 
 // add counts a converted task, which is nil if it was refused.

@@ -157,6 +157,14 @@ func (p *Pass) Record(n *trace.Node, startMs, firstTokenMs, endMs float64) {
 	}
 }
 
+// RecordCached keeps the hit in the prefix cache that a server reported for a call.
+func RecordCached(n *trace.Node, tokens jsonrow.Value) {
+	if n.Details != nil && n.Details.Recorded != nil {
+		n.Details.Recorded.CachedTokens = min(tokens.Count(), n.InputTokens)
+		n.Details.Recorded.CacheMiss = tokens.Exists() && tokens.Count() == 0
+	}
+}
+
 // Known returns the first of the times that is not NaN, or NaN.
 func Known(times ...float64) float64 {
 	for _, ms := range times {

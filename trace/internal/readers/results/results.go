@@ -66,7 +66,7 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
 		ttft.Opt("unit").Word("ms")
 		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(), meta.Opt("request_end_ns").Nanos())
-		recordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
+		reading.RecordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
 		p.Single(t, startMs, n)
 		return nil
 	})
@@ -150,7 +150,7 @@ func recordGuideLLM(p *reading.Pass, n trace.Node, r jsonrow.Value) trace.Node {
 	}
 	startMs := p.Origin(r.Get("request_start_time", "start_time").Seconds())
 	p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(), r.Opt("request_end_time", "end_time").Seconds())
-	recordCached(&n, r.Opt("cached_tokens"))
+	reading.RecordCached(&n, r.Opt("cached_tokens"))
 	return n
 }
 
@@ -200,14 +200,6 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		t.Report().GapsMs = append(t.Report().GapsMs, gapsMs[id]...)
 	}
 	return t, nil
-}
-
-// recordCached keeps the hit in the prefix cache that a server reported for a call.
-func recordCached(n *trace.Node, tokens jsonrow.Value) {
-	if n.Details != nil && n.Details.Recorded != nil {
-		n.Details.Recorded.CachedTokens = min(tokens.Count(), n.InputTokens)
-		n.Details.Recorded.CacheMiss = tokens.Exists() && tokens.Count() == 0
-	}
 }
 
 // entryName returns the id of request i in the current document, such as request_7 in a file's first
