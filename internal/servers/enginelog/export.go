@@ -27,53 +27,95 @@ type export struct {
 
 // readAll reads the lines of a text, the oldest first.
 func (r *reader) readAll(text io.Reader) error {
-	const overhead = 64 // bytes of an entry
-	var held []entry
-	var size int
-	var isReversed, isStreaming bool
-	err := eachLine(text, func(line string) error {
-		if isStreaming {
-			return r.take(entryOf(line))
+	lines := lineOrder{reader: r}
+	if err := eachLine(text, lines.add); err != nil {
+		return err
+	}
+	return lines.finish()
+}
+
+// lineOrder hands lines to a reader, the oldest first. It holds them back until their order is known, and to the end
+// if the newest come first.
+type lineOrder struct {
+	reader      *reader
+	firstLines  []entry
+	textBytes   int
+	isStreaming bool
+	reversed    *sorter[serverLine] // nil unless the newest come first
+}
+
+func (o *lineOrder) add(line serverLine) error {
+	o.textBytes += len(line.Text)
+	switch {
+	case o.isStreaming:
+		return o.reader.take(entryOf(line))
+	case o.textBytes > mostHeld:
+		return fmt.Errorf("more than %d MiB with the newest lines first: want the oldest first, or a shorter log", mostHeld>>20)
+	case o.reversed != nil:
+		o.holdReversed(line)
+		return nil
+	}
+
+	o.firstLines = append(o.firstLines, entryOf(line))
+	if o.textBytes+lineOverheadBytes*len(o.firstLines) > lookAhead {
+		return o.decide()
+	}
+	return nil
+}
+
+func (o *lineOrder) holdReversed(line serverLine) {
+	o.reversed.add(0, line, len(line.Server)+len(line.Text))
+}
+
+// decide finds the order from the first lines, and passes them on.
+func (o *lineOrder) decide() error {
+	firstLines := o.firstLines
+	o.firstLines = nil
+
+	if isReversed := o.reader.survey(firstLines); isReversed {
+		o.reversed = &sorter[serverLine]{isReversed: true}
+		for _, e := range firstLines {
+			o.holdReversed(e.serverLine)
 		}
-		held = append(held, entryOf(line))
-		size += len(line) + overhead
-		if size > mostHeld {
-			return fmt.Errorf("more than %d MiB with the newest lines first: want the oldest first, or a shorter log", mostHeld>>20)
-		}
-		if size > lookAhead && !isReversed {
-			isReversed = r.survey(held)
-			isStreaming = !isReversed
-		}
-		if isStreaming {
-			return r.takeAll(held)
+		return nil
+	}
+
+	o.isStreaming = true
+	return o.reader.readTwice(func(r *reader) error {
+		for _, e := range firstLines {
+			if err := r.take(e); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
-	if err != nil || isStreaming {
-		return err
-	}
-	if isReversed || r.survey(held) {
-		slices.Reverse(held)
-	}
-	return r.takeAll(held)
 }
 
-// takeAll reads the held lines twice, since how a server's first lines count depends on the gaps between all.
-func (r *reader) takeAll(held []entry) error {
+// finish hands over the lines that are still held.
+func (o *lineOrder) finish() error {
+	var err error
+	if o.firstLines != nil {
+		err = o.decide()
+	}
+	if o.reversed == nil {
+		return err
+	}
+
+	return o.reader.readTwice(func(r *reader) error {
+		return o.reversed.each(func(line serverLine) error { return r.take(entryOf(line)) })
+	})
+}
+
+// readTwice gives lines to a trial reader and then to r, since how a server's first lines count depends on the gaps
+// between all.
+func (r *reader) readTwice(giveLines func(*reader) error) error {
 	trial := newReader("")
 	trial.export = r.export
-	for _, e := range held {
-		if err := trial.take(e); err != nil {
-			return err
-		}
+	if err := giveLines(trial); err != nil {
+		return err
 	}
 	trial.finish()
-	for _, e := range held {
-		if err := r.take(e); err != nil {
-			return err
-		}
-	}
-	return nil
+	return giveLines(r)
 }
 
 // survey finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
@@ -87,6 +129,7 @@ func (r *reader) survey(held []entry) (isReversed bool) {
 	var c clock
 	for _, e := range held {
 		o := r.originOf(e.before())
+		o.name = joinNames(e.Server, o.name)
 		if at := c.read(o.own); at > 0 {
 			backward += cmp.Compare(cmp.Or(latest[o.name], at), at)
 			latest[o.name] = at

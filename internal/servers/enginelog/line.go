@@ -4,13 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
 const (
@@ -18,29 +17,34 @@ const (
 	dockerPart  = 16 << 10 // Docker splits longer lines (daemon/logger/copier.go)
 )
 
+// serverLine is a line with the name that its record gives the server, if any. The name stays out of the text, where
+// it could pass for a quotation, a time, a rank or a message.
+type serverLine struct{ Server, Text string }
+
 // eachLine passes on the lines of a text as the engine wrote them: without colours, and out of their records.
-func eachLine(text io.Reader, read func(string) error) error {
+func eachLine(text io.Reader, read func(serverLine) error) error {
 	buffered := bufio.NewReaderSize(text, longestLine)
 	head, err := buffered.Peek(longestLine)
 	if err != nil && err != io.EOF {
 		return err
 	}
 	if isDownload(head) {
-		return eachDownloadedLine(buffered, read)
+		return eachDownloadedLine(head, buffered, read)
 	}
 	var begun string
 	for {
 		stored, err := buffered.ReadSlice('\n')
-		prefix, part := unwrap(string(stored))
-		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part) >= dockerPart && !strings.HasSuffix(part, "\n")
+		part := unwrap(string(stored))
+		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part.lines) >= dockerPart && !strings.HasSuffix(part.lines, "\n")
 		for err == bufio.ErrBufferFull {
 			_, err = buffered.ReadSlice('\n')
 		}
-		begun += part
+		begun += part.lines
 		if continues && err == nil && len(begun) < longestLine {
 			continue
 		}
-		if refusal := passOn(prefix, begun, read); refusal != nil || err == io.EOF {
+		part.lines = begun
+		if refusal := part.passOn(read); refusal != nil || err == io.EOF {
 			return refusal
 		}
 		if err != nil {
@@ -50,41 +54,41 @@ func eachLine(text io.Reader, read func(string) error) error {
 	}
 }
 
-func eachDownloadedLine(text io.Reader, read func(string) error) error {
-	whole, err := textfile.ReadAll(text)
-	for r := range recordsOf(whole) {
-		prefix, lines := r.downloadedText()
-		if refusal := passOn(prefix, lines, read); refusal != nil {
-			return refusal
-		}
-	}
-	return err
+// storedText is what a record holds, or a line that is in none.
+type storedText struct {
+	server string
+	prefix string // what a plain log would have before each line; "" if there is no record
+	lines  string
 }
 
-// passOn gives each line of a text its prefix.
-func passOn(prefix, text string, read func(string) error) error {
-	inner, message := unwrap(text) // a collector's record may hold one of the engine
-	for part := range strings.Lines(message) {
-		plain := strings.ReplaceAll(withoutColours(prefix+inner+part), "\u00a0", " ") // as pasted from a web page
-		if err := read(strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")); err != nil {
+// passOn gives each line its server and its prefix.
+func (s storedText) passOn(read func(serverLine) error) error {
+	inner := unwrap(s.lines)                                   // a collector's record may hold one of the engine
+	server := strings.Clone(joinNames(s.server, inner.server)) // so that a line does not keep its whole record in memory
+
+	for part := range strings.Lines(inner.lines) {
+		plain := strings.ReplaceAll(withoutColours(s.prefix+inner.prefix+part), "\u00a0", " ") // as pasted from a web page
+		plain = strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")
+		if err := read(serverLine{Server: server, Text: plain}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unwrap returns the text in a JSON record, and what a plain log would have before each of its lines. It returns any
-// other line as it is.
-func unwrap(stored string) (prefix, text string) {
+// unwrap returns the text in a JSON record, and any other line as it is.
+func unwrap(stored string) storedText {
 	at := strings.IndexByte(stored, '{')
 	if at < 0 || !strings.HasPrefix(strings.TrimLeft(stored[at+1:], " "), `"`) {
-		return "", stored
+		return storedText{lines: stored}
 	}
-	prefix, text = record{}.add("", gjson.Parse(stored[at:])).text()
-	if text == "" {
-		return "", stored
+
+	r := record{}.add("", gjson.Parse(stored[at:]))
+	prefix, lines := r.text()
+	if lines == "" {
+		return storedText{lines: stored}
 	}
-	return stored[:at] + prefix, text
+	return storedText{server: r.server(), prefix: stored[:at] + prefix, lines: lines}
 }
 
 // withoutColours is many times as fast as a regular expression, which would take most of the time of reading.
@@ -103,22 +107,22 @@ func withoutColours(text string) string {
 
 // entry is a line, and the first message in it, if any.
 type entry struct {
-	text    string
+	serverLine
 	message *message
 	at      int
 }
 
 // entryOf finds a line's message. One that is quoted belongs to a prompt or a traceback.
-func entryOf(text string) entry {
+func entryOf(l serverLine) entry {
 	for i := range messages {
-		if at := strings.Index(text, messages[i].mark); at >= 0 && !isQuoting(text[:at]) {
-			return entry{text: text, message: &messages[i], at: at}
+		if at := strings.Index(l.Text, messages[i].mark); at >= 0 && !isQuoting(l.Text[:at]) {
+			return entry{serverLine: l, message: &messages[i], at: at}
 		}
 	}
-	return entry{text: text}
+	return entry{serverLine: l}
 }
 
-func (e entry) before() string { return e.text[:e.at] }
+func (e entry) before() string { return e.Text[:e.at] }
 
 // line is a line with a message. text begins with the message's mark, and rest follows that.
 type line struct {
@@ -131,8 +135,25 @@ func isQuoting(before string) bool {
 	if labels, rest, found := strings.Cut(before, `"} `); found && strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
 		before = rest
 	}
-	hasQuote := strings.Contains(before, `"`) || strings.Count(before, "'") > strings.Count(before, "model's")
+	hasQuote := strings.Contains(before, `"`) || hasSingleQuote(before)
 	return hasQuote || strings.HasPrefix(before, "# ")
+}
+
+// openingQuote matches a single quote that is no apostrophe. It follows no word, other than Python's prefix of a string.
+var openingQuote = regexp.MustCompile(`(?:^|[^\pL\pN])'|[ (=][bfr]'`)
+
+// hasSingleQuote reports whether the start of a line has a single quote, other than an apostrophe in the server's name.
+func hasSingleQuote(before string) bool {
+	if !strings.Contains(before, "'") {
+		return false
+	}
+
+	nameEnd := len(before)
+	if start := ownLine.FindStringIndex(before); start != nil {
+		nameEnd = start[0]
+	}
+	engineText := strings.ReplaceAll(before[nameEnd:], "model's", "")
+	return strings.Contains(engineText, "'") || openingQuote.MatchString(before[:nameEnd])
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

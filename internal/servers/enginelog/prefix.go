@@ -108,20 +108,20 @@ func (r *reader) originOf(before string) origin {
 	return o
 }
 
-// serverName returns the name in the text before a message.
-func (r *reader) serverName(before string) string {
-	const separators = " :,.-"
+// serverName returns the name that a line's record states, with the one in the text before its message.
+func (r *reader) serverName(recordName, before string) string {
 	o := r.originOf(before)
-	name := o.name
 	if r.processes != nil && o.pid > 0 {
-		name = fmt.Sprint("process ", r.serverProcess(o.pid, before), " of ", name)
+		recordName = joinNames(fmt.Sprint("process ", r.serverProcess(o.pid, before), " of"), recordName)
 	}
+	nameUpTo := func(end int) string { return joinNames(recordName, strings.Trim(o.name[:end], " :,.-")) }
+
 	// Without a start of line, the name may run on into the message.
-	for end := len(name); !o.hasStart && end >= 0; end-- {
-		endsWord := end == 0 || end == len(name) || name[end] == ' '
-		if s := r.named[strings.Trim(name[:end], separators)]; endsWord && s != nil {
-			return s.Name
+	for end := len(o.name); !o.hasStart && end >= 0; end-- {
+		endsWord := end == 0 || end == len(o.name) || o.name[end] == ' '
+		if endsWord && r.named[nameUpTo(end)] != nil {
+			return nameUpTo(end)
 		}
 	}
-	return strings.Trim(name, separators)
+	return nameUpTo(len(o.name))
 }

@@ -30,7 +30,7 @@ func Is(head []byte) bool {
 	}
 	r := newReader("")
 	// Too many servers make a log too.
-	_ = eachLine(bytes.NewReader(head), func(line string) error { return r.take(entryOf(line)) })
+	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.take(entryOf(line)) })
 	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
 	return slices.ContainsFunc(r.servers, func(s *Server) bool { return s.Engine != "" || !mayBeGateway && (s.Posts > 0 || s.Memory.Lacking) })
 }
@@ -58,6 +58,9 @@ func Open(path string) (*Log, error) { return OpenAs(path, "") }
 
 // OpenAs is [Open] with the version of vLLM to assume if the log states none.
 func OpenAs(path, version string) (*Log, error) {
+	if err := CheckSize(path); err != nil {
+		return nil, err
+	}
 	f, err := input.Stream(path)
 	if err != nil {
 		return nil, err
@@ -99,12 +102,12 @@ func newReader(name string) *reader {
 
 // take reads a line.
 func (r *reader) take(e entry) error {
-	switch text := e.text[e.at:]; {
+	switch text := e.Text[e.at:]; {
 	case e.message != nil && strings.Contains(text, "[repeated "):
 		r.log.Deduplicated = true
 	case e.message != nil:
 		r.toJoin = 0
-		e.message.read(r, line{server: r.server(r.serverName(e.before())), before: e.before(), text: text, rest: text[len(e.message.mark):]})
+		e.message.read(r, line{server: r.server(r.serverName(e.Server, e.before())), before: e.before(), text: text, rest: text[len(e.message.mark):]})
 	case r.toJoin > 0:
 		r.toJoin--
 		r.exception.text += " " + text

@@ -223,6 +223,9 @@ func FuzzRead(f *testing.F) {
 	f.Add(reversed(numbered("%d h v[1]: ", at(0, 3, 10, 13, 20, 23))))
 	f.Add("Time,Line,labels\n1,INFO Application startup complete,\"{\"\"pod\"\":\"\"a\"\"}\"\n")
 	f.Add(`{"events": [{"logStreamName": "a", "message": "INFO vLLM server version 0.36.0"}]}`)
+	for _, layout := range downloadLayouts {
+		f.Add(layout.write(at(10, 0), "a", "b"))
+	}
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Read("", strings.NewReader(text), nil)
 		if err == nil && l.Arguments != "" && !json.Valid([]byte(l.Arguments)) {

@@ -122,6 +122,32 @@ func newestFirst(write export) export {
 	}
 }
 
+// asLoki writes the answer of query_range, with a stream for each pod's access lines and one for its other lines.
+func asLoki(all []event) string {
+	var streams []fields
+	positions := map[string]int{}
+	for _, e := range all {
+		labels := fields{"pod": e.name(), "access": fmt.Sprint(strings.Contains(e.text, "POST"))}
+		if _, isKnown := positions[record(labels)]; !isKnown {
+			positions[record(labels)] = len(streams)
+			streams = append(streams, fields{"stream": labels, "values": [][]string{}})
+		}
+
+		stream := streams[positions[record(labels)]]
+		stream["values"] = append(stream["values"].([][]string), []string{fmt.Sprint(e.n), e.text})
+	}
+	return record(fields{"status": "success", "data": fields{"resultType": "streams", "result": streams}})
+}
+
+// asQueryResults writes the output of aws logs get-query-results.
+func asQueryResults(all []event) string {
+	var rows [][]fields
+	for _, e := range all {
+		rows = append(rows, []fields{{"field": "@message", "value": e.text}, {"field": "@logStream", "value": e.name()}})
+	}
+	return record(fields{"results": rows, "status": "Complete"})
+}
+
 var withNames = asLines("[pod/%[2]s/vllm] %[7]s")
 
 var namedExports = map[string]export{
@@ -166,6 +192,8 @@ var namedExports = map[string]export{
 	"gcloud": newestFirst(asDocument("%s\n", "  ", func(e event) fields {
 		return fields{"insertId": fmt.Sprint("x", e.n), "resource": fields{"labels": fields{"container_name": "vllm", "pod_name": e.name()}}, "severity": "ERROR", "textPayload": e.text}
 	})),
+	"Loki":              newestFirst(asLoki),
+	"get-query-results": newestFirst(asQueryResults),
 	"Elasticsearch": asDocument(`{"took":1,"hits":{"hits":%s}}`, "", func(e event) fields {
 		return fields{"_source": fields{"kubernetes": fields{"pod_name": e.name()}, "log": e.text + "\n"}}
 	}),
@@ -247,4 +275,26 @@ func TestAnAnswerOfAnySizeMayHaveComments(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, padding, got, want)
 	}
+}
+
+func TestAnAnswerOfLokiIsNotTakenForOneOfPrometheus(t *testing.T) {
+	const start = `{"status":"success","data":{"resultType":"streams","result":[{"stream":{"pod":"a"},"values":%s}]}}`
+	answerWith := func(log string) string {
+		var values [][]string
+		for line := range strings.Lines(log) {
+			values = append(values, []string{fmt.Sprint(len(values)), line})
+		}
+		text, _ := json.Marshal(values)
+		return fmt.Sprintf(start, text)
+	}
+
+	log := burst("0.36.0", true)
+	want, err := readTexts(t, "", "", log)
+	expect.NoError(t, err)
+	got, err := readTexts(t, "", "", answerWith(log))
+	expect.NoError(t, err)
+	expect.Same(t, "totals", totalsOf(got), totalsOf(want))
+
+	_, err = readTexts(t, "", "", answerWith("a proxy's line"))
+	expect.Says(t, "another program's log", err, "answer of Loki")
 }

@@ -63,6 +63,8 @@ func readAnswers(r io.Reader) (all model.Matrix, err error) {
 			return nil, fmt.Errorf("the query has failed with %.200q: want an answer with samples", a.failure)
 		case len(a.warnings) > 0:
 			return nil, fmt.Errorf("%w, but got %.200q", errWarned, a.warnings[0])
+		case a.resultType == "streams":
+			return nil, errors.New("this answer of Loki does not begin with the log of vLLM or SGLang; query only the containers of the engines")
 		case a.resultType != "matrix":
 			return nil, errNoMatrix
 		}

@@ -52,10 +52,10 @@ func kindOf(in *trace.Input) kind {
 	switch {
 	case rebuilt.IsFile(head):
 		return rebuiltFile
+	case enginelog.Is(head): // Loki's answer begins like that of Prometheus
+		return logFile
 	case answerStart.Match(head):
 		return answerFile
-	case enginelog.Is(head):
-		return logFile
 	case pageLine.Match(head):
 		return pageFile
 	}
@@ -71,6 +71,11 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	for _, in := range inputs[1:] {
 		if kindOf(in) != first || first == rebuiltFile {
 			return nil, fmt.Errorf("%s and %s: want only logs or only answers of Prometheus; reprise trace mix joins other traffic", inputs[0].Name(), in.Name())
+		}
+	}
+	for _, in := range inputs {
+		if err := enginelog.CheckSize(in.Path()); err != nil {
+			return nil, err
 		}
 	}
 	o := &observation{source: "log"}

@@ -1,0 +1,115 @@
+package enginelog
+
+import (
+	"bufio"
+	"io"
+)
+
+// maxJSONDepth is the nesting below which a document's values are skipped.
+const maxJSONDepth = 16
+
+// jsonDocument finds the records of a JSON download while it streams by. A record is one of these:
+//   - an object in a list, or an outermost object that has a line;
+//   - a list of objects with a "field" and a "value", as from CloudWatch's GetQueryResults;
+//   - one of the "values" of a "stream", as from Loki's query_range.
+type jsonDocument struct {
+	jsonTokens
+	read func(record) error
+	loki lokiStreams
+}
+
+// eachJSONRecord passes on the records of one or more JSON documents. The text may end anywhere.
+func eachJSONRecord(text *bufio.Reader, read func(record) error) error {
+	d := jsonDocument{jsonTokens: jsonTokens{source: text}, read: read}
+	for d.err == nil {
+		switch d.next() {
+		case '[':
+			d.readList(0)
+		case '{':
+			outermost := record{}
+			d.readObject(outermost, "", 0, false)
+			if outermost.hasLine() {
+				d.passOn(outermost)
+			}
+		}
+	}
+
+	if d.err != io.EOF {
+		return d.err
+	}
+	return d.loki.eachRecord(read)
+}
+
+func (r record) hasLine() bool {
+	return r.first("log", "MESSAGE", "message", "line", "textPayload") != ""
+}
+
+// passOn hands over a record, unless the text has ended within it.
+func (d *jsonDocument) passOn(r record) {
+	if d.err == nil {
+		d.err = d.read(r)
+	}
+}
+
+// readList passes on the records in the list that has just been opened.
+func (d *jsonDocument) readList(depth int) {
+	namedFields := record{}
+	for token := range d.untilClosed {
+		switch {
+		case depth >= maxJSONDepth:
+			d.skip(token)
+		case token == '[':
+			d.readList(depth + 1)
+		case token == '{':
+			d.readElement(namedFields, depth+1)
+		}
+	}
+
+	if len(namedFields) > 0 {
+		d.passOn(namedFields)
+	}
+}
+
+// readElement reads an object in a list. It adds an object that is only one field of a record to namedFields.
+func (d *jsonDocument) readElement(namedFields record, depth int) {
+	element := record{}
+	d.readObject(element, "", depth, true)
+
+	switch {
+	case d.loki.hasOpenStream:
+		d.loki.closeStream(element.server())
+	case element["field"] != "" && !element.hasLine():
+		namedFields.set(element["field"], element["value"])
+	default:
+		d.passOn(element)
+	}
+}
+
+// readObject stores the strings of the object that has just been opened below a path of r. Its lists may hold records,
+// unless it is part of one itself.
+func (d *jsonDocument) readObject(r record, path string, depth int, inList bool) {
+	for token := range d.untilClosed {
+		if token != '"' {
+			d.skip(token)
+			continue
+		}
+
+		key := path + d.text()
+		switch value := d.next(); {
+		case value == '}' || value == ']': // the last value was no token, such as a number
+			return
+		case value == '"':
+			r.set(key, d.text())
+		case depth >= maxJSONDepth:
+			d.skip(value)
+		case value == '{':
+			d.readObject(r, key+".", depth+1, inList)
+		case value == '[' && inList && key == "values":
+			d.loki.readValues(&d.jsonTokens)
+		case value == '[' && !inList && !r.hasLine():
+			d.readList(depth + 1)
+		default:
+			d.skip(value)
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package enginelog
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+)
+
+// maxDownloadBytes limits a download, which is a log in the form of a table or a JSON document.
+const maxDownloadBytes = 1 << 30
+
+var errLargeDownload = fmt.Errorf("the download is larger than the limit of %d GiB; download a shorter period, or fewer servers", maxDownloadBytes>>30)
+
+// CheckSize refuses a download that is too large, without reading it. The size of a pipe or of a compressed file shows
+// only while it is read.
+func CheckSize(path string) error {
+	info, err := input.Stat(path)
+	if err != nil || info.Size() <= maxDownloadBytes { // the file's reader reports the error
+		return nil
+	}
+
+	head := bytes.TrimPrefix(input.Peek(path), []byte("\ufeff"))
+	if isDownload(head[:min(len(head), longestLine)]) {
+		return fmt.Errorf("%s: %w", path, errLargeDownload)
+	}
+	return nil
+}
+
+// isDownload reports whether a text begins a table or a JSON document whose records are mostly lines of an engine.
+// Those of a traceback, which are indented, do not count.
+func isDownload(head []byte) bool {
+	const clearLead = 200
+	lead := 0
+	_ = eachRecord(head, bytes.NewReader(head), func(r record) error { // the only error is the one below
+		if _, text := r.downloadedText(); ownLine.MatchString(text) || r["levelname"] != "" {
+			lead++
+		} else if !strings.HasPrefix(text, " ") {
+			lead--
+		}
+
+		if max(lead, -lead) == clearLead {
+			return errors.New("the lead is clear")
+		}
+		return nil
+	})
+	return lead > 0
+}
+
+// eachDownloadedLine is [eachLine] for a download that begins with head.
+func eachDownloadedLine(head []byte, text io.Reader, read func(serverLine) error) error {
+	limited := &io.LimitedReader{R: text, N: maxDownloadBytes + 1}
+	err := eachRecord(head, limited, func(r record) error {
+		prefix, lines := r.downloadedText()
+		return storedText{server: asUTF8(r.server()), prefix: prefix, lines: asUTF8(lines)}.passOn(read)
+	})
+	if limited.N == 0 {
+		return errLargeDownload
+	}
+	return err
+}
+
+func asUTF8(text string) string { return string(textfile.UTF8([]byte(text))) }
+
+var (
+	// tableHeader matches the first line of a table, after any line in which Excel is told the separator.
+	tableHeader = regexp.MustCompile(`^(?:sep=.\r?\n)?("?@message"?|"?[@\w][\w." -]*(?:([,;\t])"?[@\w][\w." /-]*)+)\r?\n`)
+	// beforeJSON matches the code fences and comments of a pasted document.
+	beforeJSON  = regexp.MustCompile("^(?:\\s*(?:```|//).*\n)*")
+	startOfJSON = regexp.MustCompile(`^\s*(?:\[\s*)?\{`)
+)
+
+// eachRecord passes on the records of a table or a JSON document that begins with head. A text with one record on
+// each line is neither.
+func eachRecord(head []byte, text io.Reader, read func(record) error) error {
+	buffered := bufio.NewReaderSize(text, textfile.HeadSize)
+	skipTo := func(restOfHead []byte) {
+		_, _ = buffered.Discard(len(head) - len(restOfHead)) // the head has been read without an error
+	}
+
+	if document := head[len(beforeJSON.Find(head)):]; startOfJSON.Match(document) {
+		if hasRecordLines(document) {
+			return nil
+		}
+		skipTo(document)
+		return eachJSONRecord(buffered, read)
+	}
+
+	fromHeader, separator := findTable(head)
+	if fromHeader == nil {
+		return nil
+	}
+	skipTo(fromHeader)
+	return eachRow(buffered, separator, read)
+}
+
+// findTable returns a text from its header on, with the separator, or nil if it is no table. A header below a title,
+// or with other spacing, must name the column of the lines, since any sentence with a comma could pass for one.
+func findTable(text []byte) (fromHeader []byte, separator byte) {
+	if header := tableHeader.FindSubmatch(text); header != nil {
+		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
+	}
+	holdsLines := func(key string) bool { return slices.Contains([]string{"message", "line", "log", "textpayload"}, key) }
+	h := table.FindHeader(text[:min(len(text), longestLine)], holdsLines)
+	if h == nil {
+		return nil, 0
+	}
+	hasOnlyNames := slices.Equal(table.Shown(h.Names), h.Names)
+	if named := lists.Where(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
+		return nil, 0
+	}
+	for range h.Line - 1 {
+		_, text, _ = bytes.Cut(text, []byte("\n"))
+	}
+	return text, h.Separator
+}
+
+// hasRecordLines reports whether a JSON text begins with a record that is whole in its line, and not with a list.
+func hasRecordLines(text []byte) bool {
+	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
+	return unwrap(string(line)).prefix != "" && !bytes.HasPrefix(line, []byte("["))
+}
+
+// eachRow passes on the rows below the header of a table.
+func eachRow(text io.Reader, separator byte, read func(record) error) error {
+	const absentField = "-" // as Kibana writes it
+	rows := csv.NewReader(text)
+	rows.Comma = rune(separator)
+	rows.LazyQuotes = true // so no text is an error
+	rows.FieldsPerRecord = -1
+
+	names, _ := rows.Read()
+	for i, name := range names {
+		spelledAlike := func(key string) bool { return table.Key(key) == table.Key(name) }
+		names[i] = strings.TrimSpace(name)
+		if k := slices.IndexFunc(serverKeys, spelledAlike); k >= 0 {
+			names[i] = serverKeys[k]
+		}
+	}
+
+	for {
+		cells, err := rows.Read()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+
+		r := record{}
+		for i, cell := range cells[:min(len(cells), len(names))] {
+			if strings.TrimSpace(cell) != absentField {
+				r.set(names[i], cell)
+			}
+			if names[i] == "labels" { // Grafana's inspector has them as JSON
+				r.add("labels.", gjson.Parse(cell))
+			}
+		}
+		if err := read(r); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package enginelog
+
+import (
+	"bufio"
+	"bytes"
+
+	"github.com/tidwall/gjson"
+)
+
+// jsonTokens streams the brackets, commas and strings of a JSON text, and skips all else. Unlike encoding/json, it
+// thereby takes the comments, trailing commas and code fences of an edited download.
+type jsonTokens struct {
+	source *bufio.Reader
+	quoted []byte // the last string, as it is stored
+	err    error  // ends the tokens; io.EOF at the end of the text
+}
+
+// noToken follows the last token.
+const noToken = 0
+
+// next returns the first byte of the next token.
+func (t *jsonTokens) next() byte {
+	var previous, c byte
+	for t.err == nil {
+		previous = c
+		c, t.err = t.source.ReadByte()
+
+		switch c {
+		case '{', '}', '[', ']', ',':
+			return c
+		case '"':
+			t.readString()
+			if t.err == nil {
+				return c
+			}
+		case '/':
+			if previous == '/' {
+				_, t.err = t.source.ReadBytes('\n')
+			}
+		}
+	}
+	return noToken
+}
+
+// readString reads what follows an opening quote, up to the closing one.
+func (t *jsonTokens) readString() {
+	t.quoted = append(t.quoted[:0], '"')
+	for {
+		part, err := t.source.ReadSlice('"')
+		t.quoted = append(t.quoted, part...)
+		if err == bufio.ErrBufferFull {
+			continue
+		}
+
+		t.err = err
+		beforeQuote := t.quoted[:len(t.quoted)-1]
+		backslashes := len(beforeQuote) - len(bytes.TrimRight(beforeQuote, `\`))
+		if err != nil || backslashes%2 == 0 {
+			return
+		}
+	}
+}
+
+// text returns the value of the last string.
+func (t *jsonTokens) text() string { return gjson.ParseBytes(t.quoted).Str }
+
+// untilClosed yields the remaining tokens of the current list or object. The caller must read or skip any list or
+// object that a token opens.
+func (t *jsonTokens) untilClosed(yield func(token byte) bool) {
+	for {
+		token := t.next()
+		if token == noToken || token == '}' || token == ']' || !yield(token) {
+			return
+		}
+	}
+}
+
+// skip reads past the list or object that a token opens, if it opens one.
+func (t *jsonTokens) skip(token byte) {
+	for depth := 0; token != noToken; token = t.next() {
+		switch token {
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		}
+		if depth == 0 {
+			return
+		}
+	}
+}

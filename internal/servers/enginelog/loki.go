@@ -1,0 +1,72 @@
+package enginelog
+
+import "strconv"
+
+// lokiStreams merges the streams of Loki's answer by time. Each set of labels has its own stream, so one server's
+// lines are spread over several if a label holds their level, or tells stdout from stderr.
+type lokiStreams struct {
+	lines         sorter[lokiLine]
+	servers       []string // by stream
+	hasOpenStream bool     // its lines have been read, but its labels may still follow
+	knowsOrder    bool
+}
+
+type lokiLine struct {
+	Stream int
+	Text   string
+}
+
+// readValues reads a stream's list of lines, which has just been opened.
+func (s *lokiStreams) readValues(tokens *jsonTokens) {
+	var previousNs int64
+	for token := range tokens.untilClosed {
+		if token != '[' {
+			tokens.skip(token)
+			continue
+		}
+		timeNs, text, isLine := readLokiValue(tokens)
+		if !isLine {
+			continue
+		}
+
+		// All streams have the direction of the query.
+		if !s.knowsOrder && s.hasOpenStream && timeNs != previousNs {
+			s.lines.isReversed = timeNs < previousNs
+			s.knowsOrder = true
+		}
+		previousNs = timeNs
+
+		s.hasOpenStream = true
+		s.lines.add(timeNs, lokiLine{Stream: len(s.servers), Text: text}, len(text))
+	}
+}
+
+// readLokiValue reads the rest of a list that has a time, a line, and perhaps metadata.
+func readLokiValue(tokens *jsonTokens) (timeNs int64, text string, isLine bool) {
+	var texts []string
+	for token := range tokens.untilClosed {
+		if token == '"' {
+			texts = append(texts, tokens.text())
+		}
+		tokens.skip(token)
+	}
+	if len(texts) != 2 {
+		return 0, "", false
+	}
+
+	timeNs, err := strconv.ParseInt(texts[0], 10, 64)
+	return timeNs, texts[1], err == nil
+}
+
+// closeStream names the server of the lines that were read last.
+func (s *lokiStreams) closeStream(server string) {
+	s.servers = append(s.servers, server)
+	s.hasOpenStream = false
+}
+
+// eachRecord passes on the lines of all streams, the oldest first.
+func (s *lokiStreams) eachRecord(read func(record) error) error {
+	return s.lines.each(func(line lokiLine) error {
+		return read(record{"pod": s.servers[line.Stream], "line": line.Text})
+	})
+}

@@ -1,0 +1,113 @@
+package enginelog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"io"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+)
+
+// sorter orders more lines by time than memory would hold as text. It compresses them in sorted runs, and merges
+// those. Lines of equal time keep the order in which they were added. The fields of Line must be exported.
+type sorter[Line any] struct {
+	isReversed bool // of lines with equal times, the last one added comes first
+
+	runs         [][]byte
+	pending      []timedLine[Line] // in no run yet
+	pendingBytes int
+	numLines     int
+	err          error
+}
+
+type timedLine[Line any] struct {
+	Time     int64
+	Position int
+	Line     Line
+}
+
+const (
+	sortedRunBytes    = 16 << 20
+	lineOverheadBytes = 64 // what a line takes in memory beside its text
+	// The reader of each run holds one block.
+	sortedBlockBytes = 128 << 10
+)
+
+func (s *sorter[Line]) add(time int64, line Line, textBytes int) {
+	s.pending = append(s.pending, timedLine[Line]{time, s.numLines, line})
+	s.numLines++
+
+	s.pendingBytes += textBytes + lineOverheadBytes
+	if s.pendingBytes >= sortedRunBytes {
+		s.compressPending()
+	}
+}
+
+func (s *sorter[Line]) compare(a, b timedLine[Line]) int {
+	byPosition := cmp.Compare(a.Position, b.Position)
+	if s.isReversed {
+		byPosition = -byPosition
+	}
+	return cmp.Or(cmp.Compare(a.Time, b.Time), byPosition)
+}
+
+// compressPending turns the pending lines into a run.
+func (s *sorter[Line]) compressPending() {
+	if len(s.pending) == 0 {
+		return
+	}
+	slices.SortFunc(s.pending, s.compare)
+
+	var run bytes.Buffer
+	compressor := s2.NewWriter(&run, s2.WriterConcurrency(1), s2.WriterBlockSize(sortedBlockBytes))
+	encoder := gob.NewEncoder(compressor)
+	for i := range s.pending {
+		s.err = cmp.Or(s.err, encoder.Encode(&s.pending[i]))
+	}
+	s.err = cmp.Or(s.err, compressor.Close())
+
+	s.runs = append(s.runs, bytes.Clone(run.Bytes())) // without the buffer's spare room
+	s.pending = nil
+	s.pendingBytes = 0
+}
+
+// each passes on all lines in order. It may be called again.
+func (s *sorter[Line]) each(read func(Line) error) error {
+	s.compressPending()
+
+	var queue []runCursor[Line]
+	for _, run := range s.runs {
+		text := s2.NewReader(bytes.NewReader(run), s2.ReaderMaxBlockSize(sortedBlockBytes))
+		queue = s.enqueueNext(queue, gob.NewDecoder(text))
+	}
+
+	for len(queue) > 0 && s.err == nil {
+		earliest := queue[len(queue)-1]
+		if err := read(earliest.next.Line); err != nil {
+			return err
+		}
+		queue = s.enqueueNext(queue[:len(queue)-1], earliest.rest)
+	}
+	return s.err
+}
+
+// runCursor is the unread part of a run.
+type runCursor[Line any] struct {
+	next timedLine[Line]
+	rest *gob.Decoder
+}
+
+// enqueueNext puts a run that has another line into a queue that ends with the earliest line.
+func (s *sorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []runCursor[Line] {
+	cursor := runCursor[Line]{rest: run}
+	err := run.Decode(&cursor.next)
+	if err == io.EOF {
+		return queue
+	}
+	s.err = cmp.Or(s.err, err)
+
+	at, _ := slices.BinarySearchFunc(queue, cursor, func(a, b runCursor[Line]) int { return s.compare(b.next, a.next) })
+	return slices.Insert(queue, at, cursor)
+}
