@@ -105,15 +105,21 @@ func TestLokisStreamsAreMergedByTime(t *testing.T) {
 
 func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, isReversed := range []bool{false, true} {
-		lines := sorter[[2]int64]{isReversed: isReversed}
+	folder := t.TempDir()
+	for _, c := range []struct{ isReversed, canSpill bool }{{false, true}, {true, true}, {true, false}} {
+		t.Setenv("TMPDIR", folder)
+		if !c.canSpill {
+			t.Setenv("TMPDIR", filepath.Join(folder, "missing"))
+		}
+
+		lines := sorter[[2]int64]{isReversed: c.isReversed}
 		var got, want [][2]int64
 		for position := range int64(500) {
 			line := [2]int64{random.Int64N(40), position}
 			lines.add(line[0], line, sortedRunBytes/64)
 			want = append(want, line)
 		}
-		if isReversed {
+		if c.isReversed {
 			slices.Reverse(want)
 		}
 		slices.SortStableFunc(want, func(a, b [2]int64) int { return cmp.Compare(a[0], b[0]) })
@@ -123,6 +129,7 @@ func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 			return nil
 		}))
 		expect.Equal(t, "runs", len(lines.runs), 8)
+		expect.Equal(t, "spilled", lines.spilledBytes > 0, c.canSpill)
 		expect.Equal(t, "lines", got, want)
 	}
 }

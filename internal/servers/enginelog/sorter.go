@@ -5,17 +5,20 @@ import (
 	"cmp"
 	"encoding/gob"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/klauspost/compress/s2"
 )
 
-// sorter orders more lines by time than memory would hold as text. It compresses them in sorted runs, and merges
+// sorter orders more lines by time than memory would hold. It compresses them in sorted runs, and merges
 // those. Lines of equal time keep the order in which they were added. The fields of Line must be exported.
 type sorter[Line any] struct {
 	isReversed bool // of lines with equal times, the last one added comes first
 
-	runs         [][]byte
+	runs         []*io.SectionReader
+	spillFile    *os.File // holds the later runs; the garbage collector closes it
+	spilledBytes int64
 	pending      []timedLine[Line] // in no run yet
 	pendingBytes int
 	numLines     int
@@ -29,10 +32,11 @@ type timedLine[Line any] struct {
 }
 
 const (
-	sortedRunBytes    = 16 << 20
+	sortedRunBytes    = 8 << 20
+	maxRunsInMemory   = 4
 	lineOverheadBytes = 64 // what a line takes in memory beside its text
 	// The reader of each run holds one block.
-	sortedBlockBytes = 128 << 10
+	sortedBlockBytes = 64 << 10
 )
 
 func (s *sorter[Line]) add(time int64, line Line, textBytes int) {
@@ -68,9 +72,29 @@ func (s *sorter[Line]) compressPending() {
 	}
 	s.err = cmp.Or(s.err, compressor.Close())
 
-	s.runs = append(s.runs, bytes.Clone(run.Bytes())) // without the buffer's spare room
+	s.runs = append(s.runs, s.store(run.Bytes()))
 	s.pending = nil
 	s.pendingBytes = 0
+}
+
+// store keeps the first runs in memory, and the others in a temporary file if one can be written.
+func (s *sorter[Line]) store(run []byte) *io.SectionReader {
+	if len(s.runs) == maxRunsInMemory {
+		if file, err := os.CreateTemp("", "reprise-*"); err == nil {
+			_ = os.Remove(file.Name()) // best effort: some systems cannot unlink an open file
+			s.spillFile = file
+		}
+	}
+
+	size := int64(len(run))
+	if s.spillFile != nil {
+		offset := s.spilledBytes
+		if _, err := s.spillFile.WriteAt(run, offset); err == nil {
+			s.spilledBytes += size
+			return io.NewSectionReader(s.spillFile, offset, size)
+		}
+	}
+	return io.NewSectionReader(bytes.NewReader(run), 0, size)
 }
 
 // each passes on all lines in order. It may be called again.
@@ -79,7 +103,7 @@ func (s *sorter[Line]) each(read func(Line) error) error {
 
 	var queue []runCursor[Line]
 	for _, run := range s.runs {
-		text := s2.NewReader(bytes.NewReader(run), s2.ReaderMaxBlockSize(sortedBlockBytes))
+		text := s2.NewReader(io.NewSectionReader(run, 0, run.Size()), s2.ReaderMaxBlockSize(sortedBlockBytes))
 		queue = s.enqueueNext(queue, gob.NewDecoder(text))
 	}
 

@@ -159,6 +159,9 @@ func (r *Reader) ofStream(name string, from io.Reader) ([]*Source, error) {
 }
 
 func (r *Reader) ofFile(name, path string) ([]*Source, error) {
+	if err := enginelog.CheckSize(path); err != nil {
+		return nil, err
+	}
 	if enginelog.KindOf(path) == enginelog.WithResult {
 		return r.ofServerAndClient(name, path)
 	}
