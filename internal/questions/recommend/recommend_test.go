@@ -301,6 +301,19 @@ func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
 	}
 }
 
+func TestAThinlyMeasuredModelKeepsItsBestMeasuredFleet(t *testing.T) {
+	question := ask{
+		trace: varied(t, 1, 20, 500, 500),
+		set:   []string{"sla.ttft_ms=500", "latency={gpu: h200-sxm, model_name: qwen3.6-35b-a3b-fp8}", "cluster.usd_per_gpu_hour=3"},
+		vary:  []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"},
+	}
+
+	_, got := question.answer(t)
+	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
+		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
+	}
+}
+
 func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 	a := steady(t)
 	a.set[0] = "sla={ttft_ms: 100, tpot_ms: 5}"
