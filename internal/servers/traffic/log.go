@@ -151,7 +151,9 @@ func (l *logged) add(s enginelog.Sample) {
 	}
 	step := &l.steps[len(l.steps)-1]
 	l.handedOver = l.handedOver || s.HandedOver
-	l.unserved[len(l.steps)-1] += count(s.Unserved)
+	if unserved := count(s.Unserved); unserved > 0 {
+		l.unserved[len(l.steps)-1] += unserved
+	}
 	step.Finished += count(s.Requests)
 	step.Prompts.Sum += float64(s.Prompt * s.Seconds)
 	step.Outputs.Sum += float64(s.Output * s.Seconds)

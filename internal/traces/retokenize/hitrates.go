@@ -1,12 +1,18 @@
 package retokenize
 
 import (
+	"errors"
 	"fmt"
+	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
+
+// maxComparedBlocks limits the memory that the hashes of a long trace take.
+const maxComparedBlocks = 4 << 20
 
 // hitRateNote gives both hit rates if a trace's prefixes contradict the cached tokens that its server reported, and is
 // empty otherwise.
@@ -22,16 +28,24 @@ func hitRateNote(source trace.Trace) string {
 		return ""
 	}
 
-	prefixRate, minReportedRate, err := hitRatesOf(source)
-	switch {
+	maxTokens := int64(math.MaxInt64)
+	if isHashed {
+		maxTokens = maxComparedBlocks * int64(max(1, header.BlockSize))
+	}
+
+	switch rates, err := hitRatesOf(source, maxTokens); {
 	case err != nil: // the run itself will meet the error
-	case isEstimated && isFarLower(*reportedRate, prefixRate):
+	case isEstimated && isFarLower(*reportedRate, rates.ofPrefixes):
 		return fmt.Sprintf("the recording's estimated prefixes give a hit rate of %.1f %%, but its server reported only %.1f %%, "+
-			"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*prefixRate, 100**reportedRate)
-	case isHashed && isFarLower(prefixRate, minReportedRate):
-		return fmt.Sprintf("the trace's prefixes give a hit rate of only %.1f %%, but its server reported %.1f %%, "+
-			"so the load may be lighter than assumed; the trace lacks generated tokens, and what was cached before it began",
-			100*prefixRate, 100*minReportedRate)
+			"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*rates.ofPrefixes, 100**reportedRate)
+	case isHashed && isFarLower(rates.ofPrefixes, rates.minReported):
+		prefixes := "the trace's prefixes"
+		if rates.numTasks < source.Report().Tasks {
+			prefixes = "the prefixes of the first " + human.Plural(rates.numTasks, "task")
+		}
+		return fmt.Sprintf("%s give a hit rate of only %.1f %%, but the server reported %.1f %%, so the load may be lighter "+
+			"than assumed; the trace lacks generated tokens, and what was cached before it began",
+			prefixes, 100*rates.ofPrefixes, 100*rates.minReported)
 	}
 	return ""
 }
@@ -42,23 +56,41 @@ func isFarLower(hitRate, otherRate float64) bool {
 	return 1-hitRate > float64(factor*(1-otherRate))+margin
 }
 
-// hitRatesOf returns the hit rate of a trace's prompts in an unlimited cache, and the reported one if a call without a
-// count of cached tokens had none.
-func hitRatesOf(source trace.Trace) (prefixRate, minReportedRate float64, err error) {
+// hitRates describes the first tasks of a trace.
+type hitRates struct {
+	numTasks    int
+	ofPrefixes  float64 // in an unlimited cache
+	minReported float64 // as if a call without a count of cached tokens had none
+}
+
+// hitRatesOf reads tasks until their prompts have maxTokens.
+func hitRatesOf(source trace.Trace, maxTokens int64) (rates hitRates, err error) {
+	errEnough := errors.New("enough tasks")
 	reuse := transform.NewReuse(source.Header())
-	var cachedTokens int64
+	var promptTokens, cachedTokens int64
+
 	err = trace.Each(source, func(task *trace.Task) error {
+		if promptTokens >= maxTokens {
+			return errEnough
+		}
+
+		rates.numTasks++
 		reuse.Add(task)
 		for i := range task.Nodes {
+			promptTokens += int64(task.Nodes[i].InputTokens)
 			if recorded := tasks.Recorded(&task.Nodes[i]); recorded != nil {
 				cachedTokens += int64(recorded.CachedTokens)
 			}
 		}
 		return nil
 	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return rates, err
+	}
 
 	if fraction, hasContent := reuse.Share(); hasContent {
-		prefixRate = fraction
+		rates.ofPrefixes = fraction
 	}
-	return prefixRate, float64(cachedTokens) / float64(source.Report().InputTokens), err
+	rates.minReported = float64(cachedTokens) / float64(max(1, promptTokens))
+	return rates, nil
 }

@@ -113,6 +113,10 @@ func TestMoreCachedTokensThanTheHashesShareShowBothHitRates(t *testing.T) {
 			source, err := formats.Open([]string{path}, formats.Options{Format: format, BlockSize: 100})
 			expect.NoError(t, err)
 			expect.Says(t, format+" "+count, SharingNote(source), want)
+
+			firstTask, err := hitRatesOf(source, 200)
+			expect.NoError(t, err)
+			expect.Equal(t, "up to a limit", firstTask, hitRates{numTasks: 1})
 		}
 	}
 }
