@@ -115,11 +115,13 @@ func TestReplayForcesEveryToken(t *testing.T) {
 	}
 }
 
-// Repetitions may differ in time only.
+// Repetitions may differ in time only. Each task has its own salt, because chance decides which of two tasks that start
+// together computes their common prefix.
 func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 	const n = 5
 	out := filepath.Join(t.TempDir(), "run")
-	o := must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--concurrency", "2", "--tools", "none", "-n", fmt.Sprint(n), "--out", out, "-q")
+	o := must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--concurrency", "2", "--cache-salt", "task",
+		"--tools", "none", "-n", fmt.Sprint(n), "--out", out, "-q")
 	first := readRun(t, filepath.Join(out, "repetition-1"))
 	hits := 0
 	for _, call := range first.calls {
