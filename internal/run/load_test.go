@@ -65,6 +65,8 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 		return slices.Equal(lengths[:len(lengths)/2], lengths[len(lengths)/2:])
 	}
 	expect.Same(t, "half of the log", isRepeated(Variation{Copies: 2}, 0.5), false)
+	expect.Same(t, "the log and half of it", isRepeated(Variation{Copies: 2}, 1.5), false)
+	expect.Same(t, "twice the log", isRepeated(Variation{Copies: 2}, 2), false)
 	expect.Same(t, "all of it", isRepeated(Variation{Copies: 2}, 1), true)
 	expect.Same(t, "its first tasks", isRepeated(Variation{Copies: 2, Tasks: 9}, 0.5), true)
 	expect.Same(t, "its first seconds", isRepeated(Variation{Copies: 2, SpanMs: 2000}, 0.5), true)

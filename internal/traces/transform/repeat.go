@@ -53,5 +53,31 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 			return task, nil
 		}), nil
 	}
-	return &tasks.Derived{Head: t.Header(), Counts: r, Open: open}, nil
+	return repeatedTrace{&tasks.Derived{Head: t.Header(), Counts: r, Open: open}, copies}, nil
+}
+
+// repeatedTrace is the result of [EndToEnd]. [Pool.Scale] treats each of its repetitions as it does the trace itself.
+type repeatedTrace struct {
+	trace.Trace
+	repetitions int
+}
+
+// repetitionsIn returns how often [EndToEnd] has repeated a trace, or 1.
+func repetitionsIn(t trace.Trace) int {
+	switch t := t.(type) {
+	case *pooled:
+		return repetitionsIn(t.Trace)
+	case repeatedTrace:
+		return t.repetitions
+	}
+	return 1
+}
+
+// repetitionOf returns the repetition to which a task belongs, counted from 0.
+func (p *Pool) repetitionOf(task int) int {
+	untimed := p.numUntimed()
+	if task < untimed {
+		return task * p.repetitions / untimed
+	}
+	return (task - untimed) * p.repetitions / (len(p.tasks) - untimed)
 }

@@ -21,16 +21,22 @@ type timeline struct {
 	blocks           [][]int // conversations by the block in which they start
 }
 
-// timeline makes blocks of about blockMs. With 0 there are 20, or fewer so that a block
+// numUntimed counts the tasks without a time, which come first.
+func (p *Pool) numUntimed() int {
+	return sort.Search(len(p.tasks), func(i int) bool { return !math.IsNaN(p.tasks[i].ReleaseMs) })
+}
+
+// timeline makes blocks of about blockMs. With 0 each repetition of the trace has 20, or fewer so that a block
 // has 10 tasks on average. The span ends one mean gap after the last task.
 func (p *Pool) timeline(all []conversation, blockMs float64) timeline {
-	untimed := sort.Search(len(p.tasks), func(i int) bool { return !math.IsNaN(p.tasks[i].ReleaseMs) })
+	untimed := p.numUntimed()
 	timed := p.tasks[untimed:]
 	n := len(timed)
 	if n == 0 || timed[0].ReleaseMs == timed[n-1].ReleaseMs {
 		return timeline{loose: len(all)}
 	}
-	spanMs, count := (timed[n-1].ReleaseMs-timed[0].ReleaseMs)*float64(n)/float64(n-1), min(20, n/10)
+	spanMs := (timed[n-1].ReleaseMs - timed[0].ReleaseMs) * float64(n) / float64(n-1)
+	count := p.repetitions * max(1, min(20, n/p.repetitions/10))
 	if blockMs > 0 {
 		count = int(min(maxBlocks, math.Round(spanMs/blockMs)))
 	}

@@ -25,7 +25,7 @@ type Scaled struct {
 	factor    float64
 	seed      uint64
 	all       []conversation
-	rank      []int // by conversation; 0 has the most tokens
+	rank      []int // by conversation; see [Pool.ranksByRepetition]
 	loose     int   // see [timeline]
 	stretches []stretch
 	endMs     float64 // end of the span
@@ -59,7 +59,7 @@ func (p *Pool) checkFactor(factor float64) error {
 func (p *Pool) scale(all []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	l := p.timeline(all, blockMs)
 	s := &Scaled{
-		pool: p, factor: factor, seed: seed, all: all, rank: p.ranks(all), loose: l.loose,
+		pool: p, factor: factor, seed: seed, all: all, rank: p.ranksByRepetition(all, seed), loose: l.loose,
 		stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks)),
 	}
 	phase := s.phase(0)
@@ -88,6 +88,30 @@ func (p *Pool) ranks(all []conversation) []int {
 		rank[i] = r
 	}
 	return rank
+}
+
+// ranksByRepetition is [Pool.ranks] within each repetition of the trace. The ranks of the later repetitions begin at
+// random numbers, so a fraction takes its own sample from each, and the same share of each.
+func (p *Pool) ranksByRepetition(all []conversation, seed uint64) []int {
+	const maxFirstRank = 1 << 20
+	byRepetition := make([][]conversation, p.repetitions)
+	indexes := make([][]int, p.repetitions)
+	for i, c := range all {
+		repetition := p.repetitionOf(c[0])
+		byRepetition[repetition] = append(byRepetition[repetition], c)
+		indexes[repetition] = append(indexes[repetition], i)
+	}
+
+	ranks := make([]int, len(all))
+	random := arrival.NewRand(seed, "scale.rank")
+	firstRank := 0
+	for repetition, conversations := range byRepetition {
+		for i, rank := range p.ranks(conversations) {
+			ranks[indexes[repetition][i]] = firstRank + rank
+		}
+		firstRank = int(random.Below(maxFirstRank))
+	}
+	return ranks
 }
 
 // phase returns the offset in [0, 1) of the sequence that picks the conversations of copy k.
