@@ -91,6 +91,7 @@ func (sel *Selection) confirm(ctx context.Context) (*Outcome, error) {
 		}
 	}
 	best := sel.cheapestWith(canWin)
+	sel.winnerRanLonger = best != nil && sel.stages != nil && !sel.needsNoCopies(best)
 	if best != nil && sel.OnConfirmed != nil {
 		sel.OnConfirmed(best, sel.confirmationOf(best))
 	}

@@ -12,18 +12,10 @@ import (
 const HeadroomStep = 5
 
 // BisectLoad finds the highest percentage of the load, up to [sweep.MostPercent], at which a fleet holds. try judges a
-// load by [Search.Scaled]. By chance, the fleet may fail at a lower load that was skipped.
+// load by [Search.Scaled]. By chance, the fleet may fail at a lower load that was skipped. Idle cores begin the loads
+// that follow if a load fails and if it holds.
 func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
-	return s.narrowLoad(fleet, func(meets, fails float64) float64 { return nextLoad(meets, fails, fleet, HeadroomStep) }, try)
-}
-
-// StepLoad is [Search.BisectLoad] that skips no load, and so ends at the first that fails.
-func (s *Search) StepLoad(fleet *Outcome, try func(percent float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
-	return s.narrowLoad(fleet, func(meets, _ float64) float64 { return meets + HeadroomStep }, try)
-}
-
-// narrowLoad tries the loads that next proposes. Idle cores begin those that follow if a load fails and if it holds.
-func (s *Search) narrowLoad(fleet *Outcome, next func(meets, fails float64) float64, try func(float64) (sweep.Verdict, error)) (*sweep.Bracket, error) {
+	next := func(meets, fails float64) float64 { return nextLoad(meets, fails, fleet, HeadroomStep) }
 	b := sweep.NewHeadroom(HeadroomStep)
 	b.Propose = func() float64 { return next(b.Meets, b.Fails) }
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {

@@ -3,6 +3,7 @@ package search
 import (
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
@@ -25,11 +26,45 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 	}
 }
 
-func TestStepsEndAtTheFirstLoadThatFails(t *testing.T) {
-	sel, small := smallBurst(t, 1)
-	b, err := sel.given.StepLoad(fared(small.WithCounts(1), 1), func(percent float64) (sweep.Verdict, error) {
-		return sweep.VerdictOf(percent != 135), nil
-	})
+func TestAMultipleOfARateIsTheTrialOfThatRate(t *testing.T) {
+	for _, limit := range []string{"limits.requests=null", "limits.requests=150"} {
+		sp := gridSpace(t, smallLayout, 200, 1000, "arrival.rate=0.2", limit)
+		fleet, _, err := sp.Shapes()[0].WithCounts(4).Configure()
+		expect.NoError(t, err)
+		scaledTrial, err := New(sp).Scaled(t.Context(), fleet, 1.5)
+		expect.NoError(t, err)
+
+		fleet, err = fleet.With(space.Assign(sweep.Rate, 0.3))
+		expect.NoError(t, err)
+		directTrial, _, err := sweep.Traffic{NoGaps: true}.Run(t.Context(), sp.Scope().Lab, fleet, false)
+		expect.NoError(t, err)
+		expect.Equal(t, limit, scaledTrial.Digest, directTrial.Digest)
+	}
+}
+
+// At 20 times the rate, all 20 calls start within the second that one of them takes.
+func TestARateThatTheTraceIsTooShortForRunsLonger(t *testing.T) {
+	sp := gridSpace(t, smallLayout, 20, 1000, "arrival.rate=1", "arrival.process=constant")
+	fleet, _, err := sp.Shapes()[0].WithCounts(32).Configure()
 	expect.NoError(t, err)
-	expect.Same(t, "headroom", b.Meets, 130.0)
+
+	trial, err := New(sp).Scaled(t.Context(), fleet, 20)
+	expect.NoError(t, err)
+	if !trial.Reached() || trial.Load.Tasks <= 20 {
+		t.Errorf("load %+v", trial.Load)
+	}
+}
+
+// A log of over an hour whose fleet falls idle is exempt.
+func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
+	for minutes, runsLonger := range map[int]bool{10: true, 30: true, 120: false} {
+		sel := NewSelection(gridSpace(t, smallLayout, 6, 10_000*minutes), Effort{})
+		_, answer := selected(t, sel)
+		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
+
+		if minutes == 30 {
+			sel.excerpt = sel.given.on(sweep.Traffic{Every: 3})
+			expect.Equal(t, "an excerpt is exempt", sel.Uses().Headroom == nil, true)
+		}
+	}
 }

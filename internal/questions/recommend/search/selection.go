@@ -43,6 +43,8 @@ type Selection struct {
 	stages       []*Search // on 3 copies, 9, and all
 	callsPerCopy float64
 	isLong       bool // one copy lasts as long as a confirmation must, and reaches its load
+	// winnerRanLonger reports that the cheapest fleet that holds was not exempt from the stages.
+	winnerRanLonger bool
 	// finalists has the cheapest size of each shape that has passed. entered has the sizes with which they began.
 	finalists []*finalist
 	entered   map[space.CandidateKey]bool

@@ -238,7 +238,7 @@ func (sel *Selection) LoadUnder(
 			if err != nil {
 				continue
 			}
-			t, err := s.Scaled(ctx, b, load/ran)
+			t, err := s.scaledOn(ctx, axis, b, load/ran)
 			trials++
 			if err != nil || t.Meets(&sel.scope.Lab.Target) {
 				left = left[i:] // those that have failed here take no higher load

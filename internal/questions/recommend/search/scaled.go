@@ -1,0 +1,69 @@
+package search
+
+import (
+	"context"
+	"math"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// Scaled runs a configuration under a multiple of its rate if it has one, and otherwise of its conversations. That is
+// the traffic on which a search for the highest load would run.
+func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
+	if b.Written().Arrival.Rate != nil {
+		return s.scaledOn(ctx, sweep.Rate, b, factor)
+	}
+	return s.scaledOn(ctx, sweep.Scale, b, factor)
+}
+
+// scaledOn runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls grows
+// too, so that the run covers the same part of the trace.
+func (s *Search) scaledOn(ctx context.Context, axis string, b *config.Base, factor float64) (*study.Trial, error) {
+	if axis == sweep.Rate {
+		return s.scaledRate(ctx, b, factor)
+	}
+
+	if s.scope.HasOneClient() { // each step of its headroom is the same run of two
+		factor = math.Ceil(factor)
+	}
+	b, err := b.With(space.Scaling(b, factor)...)
+	if err != nil {
+		return nil, err
+	}
+	t, _, err := s.runOnCopies(ctx, b, s.traffic.Copies.Scaled(factor))
+	return t, err
+}
+
+// scaledRate runs a configuration at a multiple of its rate.
+func (s *Search) scaledRate(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
+	b, err := b.With(space.AssignProduct(sweep.Rate, *b.Written().Arrival.Rate, factor))
+	if err != nil {
+		return nil, err
+	}
+
+	copies := s.traffic.Copies
+	if b.Written().Limits.Requests == nil { // more tasks start within a limit on time
+		copies = copies.Scaled(factor)
+	}
+	t, point, err := s.runOnCopies(ctx, b, copies)
+	if err != nil || copies.Copies > 0 || t.Reached() || !t.Meets(&s.scope.Lab.Target) {
+		return t, err
+	}
+
+	// At this rate the trace ends before its load has built up, so the longer run decides, as it does in a sweep.
+	if longer, ok := sweep.RepetitionOf(point.Plan, t); ok {
+		t, _, err = s.runOnCopies(ctx, b, longer)
+	}
+	return t, err
+}
+
+// runOnCopies runs a trial that is no row of the results. Only a run under an opposite may be aborted.
+func (s *Search) runOnCopies(ctx context.Context, b *config.Base, copies sweep.Repetition) (*study.Trial, *sweep.Point, error) {
+	traffic := s.traffic
+	traffic.Copies = copies
+	traffic.NoGaps = true
+	return traffic.Run(ctx, s.scope.Lab, b, traffic.Opposite != nil)
+}
