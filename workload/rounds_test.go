@@ -62,3 +62,8 @@ func TestEachRoundHasEveryTaskOnceInItsOwnOrder(t *testing.T) {
 	slices.Sort(rounds)
 	expect.Equal(t, "orders in four rounds of two seeds", len(slices.Compact(rounds)), 8)
 }
+
+func TestAFixedOrderRepeatsTheFirstRound(t *testing.T) {
+	firstRound := firstRounds(t, letterTasks(t), 1)[:1]
+	expect.Equal(t, "rounds", firstRounds(t, tasks.FixedOrder{Trace: letterTasks(t)}, 1), slices.Repeat(firstRound, 4))
+}

@@ -79,6 +79,8 @@ func (b *Begun) Restore(spec Spec) Spec {
 		return spec
 	}
 
+	spec.fixedOrder = spec.Arrival.Users != nil
+
 	// Those versions set the times of tools and waits before users joined a log's sessions.
 	paces := workload.Settings{Tools: spec.Arrival.Tools, Think: spec.Arrival.Think}
 	spec.Arrival.Tools = ""
