@@ -12,7 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/gate"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -76,11 +79,11 @@ type failOn []gate.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding", func(list string) error {
+	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"slo,p99_ttft>800ms,overload\": slo holds unless the SLO is met, and any other word is the code of a finding", func(list string) error {
 		conditions, err := gate.ParseConditions(list)
 		for _, c := range conditions {
 			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
-				return fmt.Errorf("%q: want the code of a finding, such as overload, or a comparison such as \"p99_ttft>800ms\"", c.Code())
+				return fmt.Errorf("%q: want the code of a finding, such as overload, or a comparison such as \"p99_ttft>800ms\", or slo", c.Code())
 			}
 		}
 		*f = append(*f, conditions...)
@@ -115,6 +118,36 @@ func (f failOn) checkJSON(summary []byte) (err error) {
 	for _, held := range gate.Check(f, summary) {
 		err = errors.Join(err, fmt.Errorf("--fail-on %w", held))
 	}
+	if err != nil {
+		return &failure{regressed, err}
+	}
+	return nil
+}
+
+// checkTrial is checkJSON without the condition slo. The verdict on a trial depends on --attain, --window and longer
+// runs, which its summary does not know.
+func (f failOn) checkTrial(summary []byte) error {
+	return slices.DeleteFunc(slices.Clone(f), gate.Condition.IsVerdict).checkJSON(summary)
+}
+
+// checkSweep is check for a sweep whose rows hold the results of checkTrial.
+func (f failOn) checkSweep(s *study.Sweep) (err error) {
+	var trialErrors []error
+	for _, row := range s.Rows.Rows {
+		if row.Held != nil {
+			trialErrors = append(trialErrors, fmt.Errorf("with %s: %w", strings.Join(row.Labels, ", "), row.Held))
+		}
+	}
+	if trialErrors != nil {
+		err = fmt.Errorf("in %s, first %w", human.Plural(len(trialErrors), "trial"), trialErrors[0])
+	}
+
+	if slices.ContainsFunc(f, gate.Condition.IsVerdict) {
+		if sloError := sweep.CheckSLO(s); sloError != nil {
+			err = errors.Join(err, fmt.Errorf("--fail-on %s: %w", gate.SLO, sloError))
+		}
+	}
+
 	if err != nil {
 		return &failure{regressed, err}
 	}

@@ -47,6 +47,10 @@ func offerCommands(err error, args []string) error {
 	if !ok {
 		return err
 	}
+	if emptyGrid, ok := open.(*emptyGridError); ok {
+		args = emptyGrid.withoutLoad(args)
+	}
+
 	maySeeSecret := regexp.MustCompile(`^--(server-command|policy|header|[\w-]*key)$`)
 	command := "reprise"
 	for i, arg := range args {

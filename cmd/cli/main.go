@@ -35,6 +35,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		root.SetOut(result)
 	}
 	err := offerCommands(root.ExecuteContext(context.Background()), args)
+	err = suggestSweep(err, args)
 	code := report(withSize(err), stderr)
 	if err != nil && result != nil && !result.written {
 		_ = printJSON(stdout, failureOf(err, code)) // standard error has told of it

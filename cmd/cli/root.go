@@ -22,6 +22,9 @@ always give the same simulation.`,
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		inheritFromArguments(cmd, args)
 		followPrometheus(cmd)
+		if _, _, err := parseMax(cmd); err != nil {
+			return err
+		}
 		if err := checkOutputs(cmd); err != nil {
 			return err
 		}

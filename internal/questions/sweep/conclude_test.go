@@ -207,3 +207,30 @@ func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 	expect.Says(t, "findings", textOf(s.Findings), "concurrency limit of 8")
 	expect.Same(t, "no cap suffices", loadsOf(Conclude([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
 }
+
+func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
+	good := rowWith("1", 1, 1)
+	bad := rowWith("2", 0.5, 1)
+	unreached := under(rowWith("1", 1, 1), metrics.Load{})
+	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: Refusal(errors.New("too large"))}
+
+	for i, c := range []struct {
+		rows             []study.Row
+		ofGrid, ofSearch string
+	}{
+		{[]study.Row{good}, "<nil>", "<nil>"},
+		{[]study.Row{good, bad}, "rate 2: the lowest SLO attainment is 50.0 %, and 90 % is required", "<nil>"},
+		{[]study.Row{good, refused}, "too large", "<nil>"},
+		{[]study.Row{bad}, "in 1 trial", "no load"},
+		{[]study.Row{unreached}, "did not reach", "no load"},
+	} {
+		for purpose, want := range map[study.Purpose]string{study.Given: c.ofGrid, study.Searching: c.ofSearch} {
+			for k := range c.rows {
+				c.rows[k].Purpose = purpose
+			}
+			s := Conclude([]string{Rate}, c.rows, ninetyPercent)
+			s.Knees = nil // as in a shard
+			expect.Says(t, i, fmt.Sprint(CheckSLO(s)), want)
+		}
+	}
+}

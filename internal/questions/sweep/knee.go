@@ -74,7 +74,7 @@ func checkRanges(rows []study.Row) {
 // kneeOf follows a series from its lowest load to the first that misses the target or was not reached. If it
 // has longer runs, only those show that a load is met. Of the loads beside a search, only a given one that misses counts.
 func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.Knee) {
-	searched := slices.ContainsFunc(rows, func(r study.Row) bool { return r.Purpose == study.Searching })
+	searched := isSearch(rows)
 	series := slices.DeleteFunc(slices.Clone(rows), func(r study.Row) bool {
 		isGivenBesideSearch := searched && r.Purpose == study.Given
 		isBeside := r.Purpose == study.OnCurve || isGivenBesideSearch && !isTooHigh(&r, target)

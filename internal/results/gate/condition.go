@@ -83,11 +83,16 @@ type Condition struct {
 var findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
 // ParseConditions parses conditions like "p99_ttft>800ms,attainment<99%,overload". A single word that
-// names no figure is taken for the code of a finding.
+// is neither a figure nor [SLO] is taken for the code of a finding.
 func ParseConditions(list string) ([]Condition, error) {
 	var conditions []Condition
 	for text := range strings.SplitSeq(list, ",") {
 		word := strings.ToLower(strings.TrimSpace(text))
+		if word == SLO {
+			conditions = append(conditions, Condition{term: term{text: word}})
+			continue
+		}
+
 		_, isFigure := figureNamed(word)
 		if findingCode.MatchString(word) && (!isFigure || word == "rejected") { // rejected is both
 			conditions = append(conditions, Condition{term: term{text: word}, code: word})
@@ -120,12 +125,12 @@ func ParseConditions(list string) ([]Condition, error) {
 
 func (c Condition) String() string { return c.text }
 
-// Code returns the code of the finding that the condition asks for, or "" for a comparison.
+// Code returns the code of the finding that the condition asks for, or "" if it asks for none.
 func (c Condition) Code() string { return c.code }
 
 // NeedsSLO reports whether the figure exists only in a run with latency targets.
 func (c Condition) NeedsSLO() bool {
-	return strings.HasPrefix(c.path, "goodput") || c.path == attainment
+	return c.IsVerdict() || strings.HasPrefix(c.path, "goodput") || c.path == attainment
 }
 
 // Check returns an error for each condition that holds for the text of a summary.json.
@@ -160,6 +165,9 @@ type run struct {
 
 // check says why the condition holds, or returns "".
 func (c Condition) check(r *run) string {
+	if c.IsVerdict() {
+		return whyNotMet(r.Raw)
+	}
 	if c.code != "" {
 		return r.Get(`findings.#(code=="` + c.code + `").text`).Str
 	}

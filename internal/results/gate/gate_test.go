@@ -1,10 +1,13 @@
 package gate
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 func TestTargetsInAnySpelling(t *testing.T) {
@@ -73,6 +76,37 @@ func TestLostCallsDoNotPassACondition(t *testing.T) {
 		conditions, err := ParseConditions(c.conditions)
 		if err == nil {
 			err = errors.Join(Check(conditions, fmt.Appendf(nil, `{%s,"measured":{"calls":100,"lost":%d,"clipped":%d}}`, figures, c.lost, c.clipped))...)
+		}
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestTheConditionSLOHoldsUnlessMeetsIsTrue(t *testing.T) {
+	conditions, err := ParseConditions(" SLO")
+	if err != nil || !conditions[0].NeedsSLO() || conditions[0].Code() != "" {
+		t.Fatalf("%+v, %v", conditions, err)
+	}
+
+	for _, c := range []struct {
+		meets     *bool
+		goodCalls int64
+		finding   string
+		want      string
+	}{
+		{new(true), 100, "overload", "<nil>"},
+		{new(false), 90, "", "slo: the lowest SLO attainment is 90.0 %, and 99 % is required"},
+		{new(false), 100, "would_not_start", "would not start"},
+		{nil, 100, "not_steady", "did not reach its load"},
+		{nil, 100, "server_lost", "does not show whether"},
+	} {
+		summary := metrics.Summary{Meets: c.meets, Findings: metrics.Findings{{Code: c.finding}}}
+		summary.Goodput = &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(1.0)}}
+		summary.Measured = metrics.Measurement{Calls: 100, Good: c.goodCalls}
+		text, err := json.Marshal(&summary)
+		if err == nil {
+			err = errors.Join(Check(conditions, text)...)
 		}
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -104,9 +105,22 @@ func (r *Row) verdict(target *Target) *bool {
 	if target == nil {
 		return nil
 	}
+	return r.factsAtLoad(target).Judge(target.Attain).Meets()
+}
+
+// factsAtLoad is [Trial.Facts] for the load that the row asks for.
+func (r *Row) factsAtLoad(target *Target) slo.Facts {
 	f := r.Facts(target)
 	f.Unreached = f.Unreached || r.Unreached
-	return f.Judge(target.Attain).Meets()
+	return f
+}
+
+// WhyNotMet says why the column meets of a row is not true, or returns "".
+func (r *Row) WhyNotMet(target *Target) string {
+	if r.Status != OK {
+		return "the trial has no result: " + r.Reason
+	}
+	return r.factsAtLoad(target).WhyNotMet(target.Attain)
 }
 
 // LongerColumn is true in the rows that have [Row].Longer. Results without such rows lack it.

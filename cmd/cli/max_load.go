@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/loadtest"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// maxAnnotation marks a flag that takes the value max.
+const maxAnnotation = "max"
+
+// acceptMax lets the load flags of a command take the value max, and adds its meaning to their help.
+func acceptMax(flags *pflag.FlagSet, meaning string) {
+	for _, key := range sweep.Searchable {
+		name := loadtest.Flag(key)
+		flags.Lookup(name).Usage += "; max: " + meaning
+		_ = flags.SetAnnotation(name, maxAnnotation, []string{meaning}) // the flag exists
+	}
+}
+
+// parseMax returns the load flag whose value is max and its key, or nil. It refuses max in a command that does not search.
+func parseMax(cmd *cobra.Command) (maxFlag *pflag.Flag, maxKey string, err error) {
+	for _, key := range sweep.Searchable {
+		flag := cmd.Flags().Lookup(loadtest.Flag(key))
+		if flag == nil || !strings.EqualFold(strings.TrimSpace(flag.Value.String()), sweep.Max) {
+			continue
+		}
+
+		switch {
+		case flag.Annotations[maxAnnotation] == nil:
+			return nil, "", fmt.Errorf("--%s max: %s takes only a number. To find the highest load that meets an SLO, use %s",
+				flag.Name, cmd.Name(), sweepForMax(key))
+		case maxFlag != nil:
+			return nil, "", fmt.Errorf("--%s: max: want max in only one of --%s and --%[1]s", flag.Name, maxFlag.Name)
+		}
+		maxFlag = flag
+		maxKey = key
+	}
+	return maxFlag, maxKey, nil
+}
+
+// sweepForMax names the command that finds the highest value of a load.
+func sweepForMax(key string) string {
+	return `"reprise sweep --` + loadtest.Flag(key) + ` max"`
+}
+
+// suggestSweep adds the command for the highest load to the error for the unknown command "capacity".
+func suggestSweep(err error, args []string) error {
+	if err == nil || len(args) == 0 || args[0] != "capacity" {
+		return err
+	}
+	return fmt.Errorf("%w. To find how much load a fleet serves within an SLO, use %s or %s",
+		err, sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
+}
+
+// gridWithMax returns the axes of a sweep, in which --rate max stands for --vary rate=max.
+func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
+	grid, err := f.grid(cmd)
+	if err != nil {
+		return nil, err
+	}
+	flag, key, err := parseMax(cmd)
+	if flag == nil {
+		return grid, err
+	}
+
+	flag.Changed = false // the axis sets its key
+	axis, err := keys.ParseAxis("--"+flag.Name+" "+sweep.Max, key+"="+sweep.Max)
+	return append(grid, axis), err
+}
+
+// refuseEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
+func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
+	base, err := f.base(cmd, args)
+	if err != nil || base.Written().SLA == nil {
+		return errors.New("nothing varies: give --vary KEY=A,B or --space FILE, or find the highest load with --slo and --rate max")
+	}
+	return &emptyGridError{loadFlag: "--" + loadtest.Flag(loadKeyOf(&base.Written().Arrival))}
+}
+
+// loadKeyOf returns the key that sets the load of some arrivals, or the rate if none does.
+func loadKeyOf(a *workload.Settings) string {
+	switch {
+	case a.Users != nil:
+		return sweep.Users
+	case a.Rate == nil && a.Concurrency != nil:
+		return sweep.Concurrency
+	case a.Rate == nil && a.Scale != nil:
+		return sweep.Scale
+	}
+	return sweep.Rate
+}
+
+// emptyGridError is the [completable] refusal of a sweep that has an SLO but no axis.
+type emptyGridError struct{ loadFlag string }
+
+func (e *emptyGridError) Error() string {
+	return "nothing varies: give --vary KEY=A,B or --space FILE, or find the highest load that meets the SLO"
+}
+
+func (e *emptyGridError) Completions() []string { return []string{e.loadFlag + " " + sweep.Max} }
+
+// withoutLoad returns a command line without the load that the completion replaces.
+func (e *emptyGridError) withoutLoad(args []string) []string {
+	args = slices.Clone(args)
+	if i := slices.Index(args, e.loadFlag); i >= 0 && i+1 < len(args) {
+		args = slices.Delete(args, i, i+2)
+	}
+	return slices.DeleteFunc(args, func(arg string) bool { return strings.HasPrefix(arg, e.loadFlag+"=") })
+}

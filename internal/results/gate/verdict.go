@@ -1,0 +1,32 @@
+package gate
+
+import (
+	"cmp"
+	"encoding/json"
+
+	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// SLO is the condition that holds unless the field meets is true.
+const SLO = "slo"
+
+// IsVerdict reports whether the condition is [SLO].
+func (c Condition) IsVerdict() bool { return c.text == SLO }
+
+// whyNotMet says why the field meets of a summary.json is not true, or returns "".
+func whyNotMet(summaryJSON string) string {
+	const noVerdict = "the run does not show whether the SLO is met"
+	var summary metrics.Summary
+	if err := json.Unmarshal([]byte(summaryJSON), &summary); err != nil {
+		return noVerdict + ": " + err.Error()
+	}
+
+	switch {
+	case summary.Meets != nil && *summary.Meets:
+		return ""
+	case summary.Goodput == nil:
+		return noVerdict
+	}
+	return cmp.Or(slo.Of(&summary).WhyNotMet(summary.Goodput.SLA.Share()), noVerdict)
+}
