@@ -10,8 +10,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/rundir"
-	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/workload"
 )
 
 // Begun holds the choices with which a folder of replays began. A resumed folder keeps them, so that all its runs
@@ -75,22 +73,6 @@ func (b *Begun) ThinkSpreadFor(asked *float64) *float64 {
 
 // Restore returns spec under the rules of the version that began the folder. b is nil for a new folder.
 func (b *Begun) Restore(spec Spec) Spec {
-	if !b.IsLegacy() {
-		return spec
-	}
-
-	spec.fixedOrder = spec.Arrival.Users != nil
-
-	// Those versions set the times of tools and waits before users joined a log's sessions.
-	paces := workload.Settings{Tools: spec.Arrival.Tools, Think: spec.Arrival.Think}
-	spec.Arrival.Tools = ""
-	spec.Arrival.Think = ""
-	spec.Scale = func(t trace.Trace, a workload.Settings) (trace.Trace, error) {
-		t, err := Scaled(t, a, spec.Limits, spec.Seed)
-		if err != nil {
-			return nil, err
-		}
-		return workload.Paced(t, paces, uint64(spec.Seed))
-	}
+	spec.fixedOrder = b.IsLegacy() && spec.Arrival.Users != nil
 	return spec
 }
