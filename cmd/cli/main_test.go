@@ -34,7 +34,7 @@ func TestScripts(t *testing.T) {
 var slowScripts = []string{
 	"again", "assumed", "benchmark-failures", "buckets-rules", "classes", "commands", "context_parallel", "deciding", "deployment", "desktop",
 	"does-it-fit", "engine-log", "findings", "firm", "fit-experts", "fit-log", "fit-requests", "fit-target", "fit-terms", "flag_names",
-	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "moe",
+	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "max-load", "moe",
 	"normal", "num-prompts", "old_image", "one-verdict", "one-workload", "own-files", "own-words", "policy", "policy-queue", "pools", "profile", "ranges",
 	"rebuilt", "recipes", "refusals", "replay-against", "same-work", "screen-length", "screen-rows", "seeds", "server-defaults", "servers-own",
 	"sglang-hybrid", "short-requests", "sizes", "standing_queue", "sweep", "sweep_live", "tasks", "threads", "tiers", "trace-agents", "ui_confined", "users",

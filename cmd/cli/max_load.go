@@ -73,7 +73,9 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 		return grid, err
 	}
 
-	flag.Changed = false // the axis sets its key
+	// The flag replaces a configuration's load as a number would, but the axis sets its key.
+	f.maxLoadResets = loadResets(cmd.Flags())
+	flag.Changed = false
 	axis, err := keys.ParseAxis("--"+flag.Name+" "+sweep.Max, key+"="+sweep.Max)
 	return append(grid, axis), err
 }
