@@ -49,21 +49,46 @@ func prefixesOf(c *force.Call) (all []prefix) {
 }
 
 // sentPrefixes tracks which prefixes were sent more than once. It is safe for concurrent use.
+//
+// Most prompts soon differ from all others. So only the first new prefix of a call gets an entry, and each longer one
+// when a second call reaches it. That keeps a long run's memory small.
 type sentPrefixes struct {
-	mu    sync.Mutex
-	again map[uint64]bool // by hash; false for a prefix that only one call has sent
+	mu     sync.Mutex
+	byHash map[uint64]sentPrefix
+}
+
+type sentPrefix struct {
+	isRepeated   bool
+	longerHashes []uint64 // the further prefixes of the only call that has sent this one
 }
 
 func (s *sentPrefixes) add(prefixes []prefix) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.again == nil {
-		s.again = map[uint64]bool{}
+	if s.byHash == nil {
+		s.byHash = map[uint64]sentPrefix{}
 	}
-	for _, p := range prefixes {
-		_, before := s.again[p.hash]
-		s.again[p.hash] = before
+
+	for i, p := range prefixes {
+		earlier, wasSent := s.byHash[p.hash]
+		if !wasSent {
+			s.byHash[p.hash] = sentPrefix{longerHashes: hashesOf(prefixes[i+1:])}
+			return
+		}
+
+		s.byHash[p.hash] = sentPrefix{isRepeated: true}
+		if longer := earlier.longerHashes; len(longer) > 0 {
+			s.byHash[longer[0]] = sentPrefix{longerHashes: longer[1:]}
+		}
 	}
+}
+
+func hashesOf(prefixes []prefix) []uint64 {
+	hashes := make([]uint64, len(prefixes))
+	for i, p := range prefixes {
+		hashes[i] = p.hash
+	}
+	return hashes
 }
 
 // unexplained returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may begin
@@ -73,7 +98,7 @@ func (s *sentPrefixes) unexplained(prefixes []prefix, promptTokens int, cached i
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range prefixes {
-		if p.tokens >= least && !s.again[p.hash] {
+		if p.tokens >= least && !s.byHash[p.hash].isRepeated {
 			// No other call had this prefix, so this run explains a hit of at most p.tokens − 1.
 			return max(0, cached-p.tokens+1)
 		}

@@ -3,6 +3,8 @@ package live
 import (
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live/force"
 )
@@ -23,4 +25,24 @@ func TestAFewHitsAreAWarmCacheIfTheyAreMostOfANewPrompt(t *testing.T) {
 		sent.add(prefixes)
 		expect.Same(t, name, sent.unexplained(prefixes, len(c.prompt), c.cached), c.want)
 	}
+}
+
+func TestAPrefixIsRepeatedIfTwoCallsHaveSentIt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var sent sentPrefixes
+		callsByHash := map[uint64]int{}
+		for _, prompt := range rapid.SliceOf(rapid.SliceOf(rapid.Uint32Range(0, 1))).Draw(t, "prompts") {
+			prefixes := prefixesOf(&force.Call{Prompt: prompt})
+			sent.add(prefixes)
+			for _, p := range prefixes {
+				callsByHash[p.hash]++
+			}
+		}
+
+		for hash, calls := range callsByHash {
+			if isRepeated := sent.byHash[hash].isRepeated; isRepeated != (calls > 1) {
+				t.Fatalf("a prefix of %d calls is repeated: %v", calls, isRepeated)
+			}
+		}
+	})
 }
