@@ -64,6 +64,7 @@ func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
 		`{"arrival": {"rate": 0.01}}`:                               {60, 3000},
 		`{"arrival": {"users": 10}}`:                                {300, 300},
 		`{"arrival": {"mode": "concurrency", "concurrency": 4}}`:    {32, 300},
+		`{"arrival": {"mode": "concurrency", "concurrency": 1001}}`: {32, 651},
 		`{"arrival": {"rate": 2}, "window": {"window_s": 20}}`:      {60, 20},
 		`{"arrival": {"rate": 2, "profile": {"duration_s": 100}}}`:  {25, 75},
 		`{"arrival": {"rate": 2, "profile": {"duration_s": 1000}}}`: {60, 940},

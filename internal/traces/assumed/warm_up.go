@@ -22,6 +22,7 @@ func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
 	const (
 		minConversationsPerSlot = 4
 		minConversationsAtRate  = 30
+		smallBatch              = 16 // on a server that runs so few requests at once, further clients wait
 	)
 
 	neededS := minConversationsPerSlot * max(t.callS(), t.TurnS)
@@ -29,7 +30,9 @@ func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
 		rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
 		neededS = minConversationsAtRate * t.meanTurns() / rate
 	} else if a.Users == nil { // users start inside their conversations, so a few calls of each suffice
-		neededS *= t.meanTurns()
+		slots := float64(*cmp.Or(a.Concurrency, a.MaxInFlight)) * *cmp.Or(a.Scale, new(1.0))
+		queuedCallS := t.callS() * slots / smallBatch
+		neededS = max(neededS*t.meanTurns(), minConversationsPerSlot*queuedCallS)
 	}
 	return math.Ceil(max(usualWindowS, neededS))
 }
