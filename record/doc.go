@@ -33,7 +33,7 @@
 //   - prompt, tokens: it starts with that call's messages or tokens.
 //   - quotes: it starts with a tool argument (a sub-agent), or contains an answer: 24 bytes as
 //     whole words, or 64 anywhere.
-//   - enclosed: it ran while another conversation waited for its tools, and only timing connects them.
+//   - enclosed: it ran while another conversation waited, and only timing connects them.
 //   - order: it is next in its task. It also waits for the other branches that had ended.
 //
 // A request that started well after those calls, but just after another conversation of its task ended, waits

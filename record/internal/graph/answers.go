@@ -3,7 +3,7 @@ package graph
 import (
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // continued finds the call whose conversation a request continues, among the calls that fits accepts, or returns nil.
@@ -65,27 +65,24 @@ func sharedHistory(a, b []uint64) (n int) {
 	return n
 }
 
-// noteUncertain warns about calls with an uncertain predecessor, and says how to avoid that.
+// noteUncertain warns about calls with an uncertain predecessor or wait, and says how to avoid that.
 func (b *builder) noteUncertain() {
-	var orphans, guessed []string
+	var orphans, guessed []*item
 	for _, it := range b.calls {
 		t, who := it.call.Talk, b.who(it)
 		switch {
 		case t == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
 		case it.evidence == First && (strings.Contains(t.Joined().Roles, "a") || who.Previous != ""):
-			orphans = append(orphans, it.id)
+			orphans = append(orphans, it)
 		case it.ambiguous:
-			guessed = append(guessed, it.id)
+			guessed = append(guessed, it)
 		}
 	}
-	if len(orphans) > 0 {
-		b.note("%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time",
-			human.Plural(len(orphans), "call"), orphans[0])
-	}
-	if len(guessed) > 0 {
-		b.note("%s with an uncertain predecessor (first: %s): several calls gave the same outputs",
-			human.Plural(len(guessed), "call"), guessed[0])
-	}
+
+	b.noteItems(lists.Where(b.calls, func(it *item) bool { return it.mayHideCall }), "call",
+		"the wait before %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times")
+	b.noteItems(orphans, "call", "%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time")
+	b.noteItems(guessed, "call", "%s with an uncertain predecessor (first: %s): several calls gave the same outputs")
 	if len(orphans)+len(guessed) > 0 {
 		b.note(`to settle the order, send the header X-Reprise-Session: OpenAI(default_headers={"X-Reprise-Session": name})`)
 	}

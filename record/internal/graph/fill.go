@@ -1,11 +1,11 @@
 package graph
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -17,7 +17,7 @@ func (t *taskOrder) fillWait(it, before *item, causes, runs []*item) {
 	startsInTool := it.runsInToolOf(it.asker) && (it.opensConversation() || slices.Contains(causes, it.asker))
 
 	switch {
-	case len(runs) > 0:
+	case len(runs) > 0, len(it.newResults) > 0 && before.hasMarkedRuns:
 		for _, run := range runs {
 			trimMarkedRun(run, others)
 		}
@@ -37,9 +37,6 @@ func (t *taskOrder) fillWait(it, before *item, causes, runs []*item) {
 	if before != nil && !slices.ContainsFunc(awaited, func(o *item) bool { return o.dependsOn(before, visited) }) {
 		awaited = append(awaited, before)
 	}
-	if it.spawner != nil {
-		it.wait(false, it.spawner)
-	}
 	it.wait(true, awaited...)
 
 	if slices.ContainsFunc(t.looseEnds, func(o *item) bool { return o.open && o.end > readyMs && !o.returnsToAsker() }) {
@@ -50,9 +47,6 @@ func (t *taskOrder) fillWait(it, before *item, causes, runs []*item) {
 // runsForResults infers the runs of the tools whose results a call brings. A proxy sees only when all results were
 // ready, so each duration is an upper bound. A tool that ran a sub-agent gets no run for that time.
 func (b *builder) runsForResults(it, before *item, others []*item) (runs []*item) {
-	if before.hasMarkedRuns {
-		return nil
-	}
 	last := lastToEnd(append([]*item{before}, others...))
 	isHidden := last.endsWait(before.end, it.start)
 
@@ -139,10 +133,7 @@ func (b *builder) toolRun(asker *item, i int, next *item, causes []*item) *item 
 		return run
 	}
 
-	resultCall := next
-	if len(next.newResults) == 0 {
-		resultCall = asker.resultCall
-	}
+	resultCall := cmp.Or(asker.resultCall, next)
 	b.runs[key] = &item{
 		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", asker.id, i), name: asker.call.Talk.Tools[i].Name,
 		session: resultCall.session, inferred: &toolUse{asker: asker, user: resultCall, index: i},
@@ -154,7 +145,8 @@ func (b *builder) toolRun(asker *item, i int, next *item, causes []*item) *item 
 // pauseBefore infers the think time before a user message. There is none if the message comes from another agent.
 func (b *builder) pauseBefore(it, before *item, causes []*item) []*item {
 	isNotice := slices.ContainsFunc(causes, func(o *item) bool { return o != before && o.isDelegated })
-	isReaction := len(causes) > 1 && it.start-lastToEnd(causes).end < quickReactionMs
+	last := lastToEnd(causes)
+	isReaction := len(causes) > 1 && (it.start-last.end < quickReactionMs || last.endsWait(before.end, it.start))
 	if isNotice || isReaction || it.hasNewPrompt {
 		return nil
 	}
@@ -177,13 +169,13 @@ func (b *builder) addBetween(causes []*item, it, next *item) {
 	it.family = next.family
 	it.start = min(lastToEnd(causes).end, next.start)
 	it.end = next.start
-	it.wait(true, causes...)
-	b.addInferred(it)
+	b.addInferred(it, causes...)
 	it.placed = next.placed - 1 // the stable sort in group then puts it directly before next
 }
 
-// addInferred adds an inferred item as a node.
-func (b *builder) addInferred(it *item) {
+// addInferred adds an inferred item as a node that waits for causes.
+func (b *builder) addInferred(it *item, causes ...*item) {
+	it.wait(true, causes...)
 	b.claim(it)
 	b.put(it)
 }
@@ -199,17 +191,15 @@ func trimMarkedRun(run *item, causes []*item) {
 	}
 
 	first := lastToEnd(nestedCalls)
-	for o := first; o != nil && o.placed > run.placed; o = o.lastAwaited() {
-		if o.call != nil {
-			first = o
-		}
+	for o := first; o != nil && o.placed > run.placed; o = o.lastAwaited().source() {
+		first = o
 	}
 	if len(first.newResults) > 0 { // that agent was at work before the run began
 		return
 	}
 
 	run.end = first.start
-	if first.evidence != Stated || first.spawner != nil {
+	if first.evidence != Stated || first.isSpawned {
 		first.wait(true, run)
 	}
 }
@@ -236,16 +226,6 @@ func (b *builder) estimateHiddenRuns() {
 			run.end = min(run.start+durations[(len(durations)-1)/2], run.inferred.hiddenUntilMs)
 		}
 	}
-	if len(hiddenRuns) > 0 {
-		b.note("the end of %s is unknown, because the agent also waited for a sub-agent (first: %s): each takes the median time of that tool's other runs, or none",
-			human.Plural(len(hiddenRuns), "tool run"), hiddenRuns[0].id)
-	}
-}
-
-// noteHiddenCalls warns of the fixed waits in which another call ended. No recording shows whether they depend on it.
-func (b *builder) noteHiddenCalls() {
-	if calls := lists.Where(b.calls, func(it *item) bool { return it.mayHideCall }); len(calls) > 0 {
-		b.note("the wait before %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times",
-			human.Plural(len(calls), "call"), calls[0].id)
-	}
+	b.noteItems(hiddenRuns, "tool run",
+		"the end of %s is unknown, because the agent also waited for a sub-agent (first: %s): each takes the median time of that tool's other runs, or none")
 }

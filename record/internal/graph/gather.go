@@ -6,7 +6,6 @@ import (
 	"sort"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // contact is a sign that an unnamed task and another one are parts of one job: a call of one started just after a call
@@ -30,7 +29,6 @@ func (b *builder) gatherTasks() {
 	}
 	contacts = usualContacts(calls.withBranches(contacts), firstCalls)
 
-	var joined []*item
 	for range 2 { // forwards and backwards, because a chain of equal steps may touch its job at either end
 		for _, c := range contacts {
 			earlier, later := c.otherCall.family.calls[0], c.firstCall.family.calls[0]
@@ -40,16 +38,13 @@ func (b *builder) gatherTasks() {
 			if later.family.unnamed && !arePeers(earlier, later) {
 				b.families.merge(earlier.family, later.family)
 				later.isGathered = true
-				joined = append(joined, later)
 			}
 		}
 		slices.Reverse(contacts)
 	}
 
-	if len(joined) > 0 {
-		b.note("%s joined the task of another agent by timing alone (first: %s): if they are separate jobs, give each a name",
-			human.Plural(len(joined), "conversation"), slices.MinFunc(joined, byStart).id)
-	}
+	b.noteItems(lists.Where(firstCalls, func(it *item) bool { return it.isGathered }), "conversation",
+		"%s joined the task of another agent by timing alone (first: %s): if they are separate jobs, give each a name")
 }
 
 func (it *item) opensUnnamedTask() bool { return it.family.unnamed && it.family.calls[0] == it }
@@ -139,19 +134,17 @@ func usualContacts(contacts []contact, firstCalls []*item) []contact {
 		return kind
 	}
 
-	touches, isTouched := map[*family]bool{}, map[*family]bool{}
+	// Each task starts with a vote against. What seems to be the start of a job, because another touches it, abstains.
+	const abstains, agrees = 1, 2
+	points := map[*family]int{}
 	for _, c := range contacts {
-		touches[c.firstCall.family] = true
-		isTouched[c.otherCall.family] = true
+		points[c.firstCall.family] = agrees
+		points[c.otherCall.family] = max(points[c.otherCall.family], abstains)
 	}
 
 	votes := map[preamble]int{}
 	for _, first := range firstCalls {
-		if touches[first.family] {
-			votes[kindOf(first)]++
-		} else if !isTouched[first.family] { // what seems to be the start of a job does not vote
-			votes[kindOf(first)]--
-		}
+		votes[kindOf(first)] += points[first.family] - abstains
 	}
 	return slices.DeleteFunc(contacts, func(c contact) bool { return votes[kindOf(c.firstCall)] <= 0 })
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
@@ -28,7 +29,7 @@ type callInputs struct {
 	launch
 	conversation  *conversation
 	inputs        []*item  // the calls whose output the request holds; the one that it continues comes first
-	spawner       *item    // what a spawn mark gives as the start of its session
+	isSpawned     bool     // a spawn mark has given it one of its inputs
 	newResults    []int    // indexes of the previous call's tool calls whose results the request brings
 	quotedResults []string // ids of the tool calls whose result is the answer of one of the inputs
 	isUserTurn    bool     // the request has a new user message
@@ -63,11 +64,7 @@ func (b *builder) readInputs(it *item) {
 func (b *builder) readFirstCall(it *item) {
 	it.conversation = &conversation{firstCall: it}
 	from := b.origin(it)
-	for _, input := range from.calls {
-		if input.family == it.family {
-			it.inputs = append(it.inputs, input)
-		}
-	}
+	it.inputs = lists.Where(from.calls, func(o *item) bool { return o.family == it.family })
 	if from.asked != nil && from.asked.by.family == it.family {
 		it.takePrompt(from.asked)
 	}

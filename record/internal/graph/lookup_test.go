@@ -39,19 +39,19 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 	f := &family{}
 	f.calls = []*item{member(f, "a", 0, 50), member(f, "a", 10, 20), member(f, "a", 30, 51), member(f, "b", 40, 50)}
-	f.tools = []*item{member(f, "a", 45, 50)}
+	f.nodes = append(slices.Clone(f.calls), member(f, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
 	b.families.bySession["a"] = f
 	for atMs, want := range map[float64]float64{49: 10, 50: 45, 51: 30} {
 		expect.Near(t, atMs, b.lastOf(member(f, "b", atMs, 99), "a").start, want)
 	}
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
-		expect.Near(t, atMs, b.latestOrRunning(member(f, "a", atMs, 99)).start, want)
+		expect.Near(t, atMs, f.lastStarted("a", atMs).start, want)
 		b.spawns["c"] = &journal.Mark{Parent: "a", Ms: atMs}
 		child := member(f, "c", 90, 99)
 		b.readInputs(child)
 		b.linkSpawn(child)
-		expect.Near(t, atMs, child.spawner.start, want)
+		expect.Near(t, atMs, child.lastAwaited().start, want)
 	}
 }
 

@@ -1,11 +1,13 @@
 package graph
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"sort"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -35,15 +37,18 @@ func (b *builder) marks() {
 			b.toolEnd(m)
 		}
 	}
+
+	for _, it := range slices.Backward(b.calls) {
+		for _, name := range it.ownNames() {
+			b.firstCalls[name] = it
+		}
+	}
 	b.waiting = slices.SortedFunc(slices.Values(b.tools), byStart)
 }
 
 // toolStart begins a tool run.
 func (b *builder) toolStart(m *journal.Mark) {
-	session := m.Session
-	if session == "" {
-		session = m.Task
-	}
+	session := cmp.Or(m.Session, m.Task)
 	it := &item{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, mark: m, open: true}
 	b.claim(it, m.Tool)
 	it.order, b.tools = len(b.tools), append(b.tools, it)
@@ -65,6 +70,13 @@ func (b *builder) note(format string, args ...any) {
 	if s := fmt.Sprintf(format, args...); !b.noted[s] {
 		b.noted[s] = true
 		b.recording.Notes = append(b.recording.Notes, s)
+	}
+}
+
+// noteItems adds a warning about items, if there are any. The format takes their count with the noun, and the first id.
+func (b *builder) noteItems(items []*item, noun, format string) {
+	if len(items) > 0 {
+		b.note(format, human.Plural(len(items), noun), items[0].id)
 	}
 }
 
@@ -124,7 +136,7 @@ func (b *builder) lastOf(it *item, session string) (found *item) {
 	if fam == nil {
 		return nil
 	}
-	for _, o := range slices.Concat(fam.calls, fam.tools) {
+	for _, o := range fam.nodes {
 		hadEnded := o.session == session && o.end <= it.start
 		if hadEnded && (found == nil || o.end >= found.end) {
 			found = o
@@ -152,29 +164,11 @@ func (b *builder) placeTools(at float64) {
 // blocked reports whether a tool run depends on a call that has started but is not yet placed.
 func (b *builder) blocked(it *item) bool {
 	for _, name := range it.mark.After {
-		if o := b.unplaced[name]; o != nil && o.start <= it.start {
+		if o := b.firstCalls[name]; o != nil && o.placed == 0 && o.start <= it.start {
 			return true
 		}
 	}
 	return false
-}
-
-// indexUnplaced indexes the calls by name. The first call with a name wins.
-func (b *builder) indexUnplaced() {
-	for _, it := range slices.Backward(b.calls) {
-		for _, name := range it.ownNames() {
-			b.unplaced[name] = it
-		}
-	}
-}
-
-// markPlaced removes a call from the unplaced index.
-func (b *builder) markPlaced(it *item) {
-	for _, name := range it.ownNames() {
-		if b.unplaced[name] == it {
-			delete(b.unplaced, name)
-		}
-	}
 }
 
 // ownNames returns the client's name for a call and the server's response id.
@@ -183,26 +177,19 @@ func (it *item) ownNames() []string { return []string{it.call.Who.Call, it.call.
 // placeTool finds a tool run's family and dependencies.
 func (b *builder) placeTool(it *item) {
 	m := it.mark
-	if it.session == "" {
-		if o := b.first(m.After); o != nil {
-			it.session = o.session
-		}
-	}
-	parent := ""
-	if s := b.spawns[it.session]; s != nil {
-		parent = s.Parent
+	if o := b.first(m.After); o != nil {
+		it.session = cmp.Or(it.session, o.session)
 	}
 	if it.session == "" {
 		it.session, it.family = b.families.anonymous("")
 	} else {
-		it.family = b.families.of(it.session, m.Task, parent)
+		it.family = b.families.of(it.session, m.Task, b.statedParent(it.session, ""))
 	}
-	it.family.tools = append(it.family.tools, it)
 	it.parentSession = b.families.parents[it.session]
 
 	if others := b.resolve(it, m.After); len(others) > 0 {
 		it.wait(false, others...)
-	} else if o := b.latestOrRunning(it); o != nil {
+	} else if o := it.family.lastStarted(it.session, it.start); o != nil {
 		it.wait(true, o)
 	}
 	it.asker = it.source()
@@ -224,16 +211,6 @@ func (b *builder) first(names []string) *item {
 	return nil
 }
 
-// latestOrRunning returns a tool run's default dependency: the last call started in its session.
-func (b *builder) latestOrRunning(it *item) *item {
-	for _, o := range slices.Backward(it.family.calls) {
-		if o.session == it.session && o.start <= it.start {
-			return o
-		}
-	}
-	return nil
-}
-
 // linkSpawn applies a spawn mark to the first call of its session. A mark that names a dependency settles the call's
 // edges. Any other says only that the parent's latest call is among its causes.
 func (b *builder) linkSpawn(it *item) {
@@ -244,15 +221,21 @@ func (b *builder) linkSpawn(it *item) {
 	if others := b.resolve(it, s.After); len(others) > 0 {
 		it.evidence = Stated
 		it.wait(false, others[0])
-		return
+	} else if o := it.family.lastStarted(s.Parent, s.Ms); o != nil {
+		it.isSpawned = true
+		it.inputs = append(it.inputs, o)
+		it.wait(false, o)
 	}
+}
 
-	for _, o := range slices.Backward(it.family.calls) {
-		if o.session == s.Parent && o.start <= s.Ms {
-			it.spawner = o
-			return
+// lastStarted returns the last call of a session that had started by a time, or nil.
+func (f *family) lastStarted(session string, ms float64) *item {
+	for _, o := range slices.Backward(f.calls) {
+		if o.session == session && o.start <= ms {
+			return o
 		}
 	}
+	return nil
 }
 
 // finishTools places the tool runs after the last call. A run without an end mark takes no time.

@@ -18,13 +18,6 @@ const (
 	hasIDs
 )
 
-// tokens sets the lengths of all calls.
-func (b *builder) tokens() {
-	for _, it := range b.all {
-		b.measure(it)
-	}
-}
-
 // measure sets a call's lengths and finds out whether its prompt has ids.
 func (b *builder) measure(it *item) {
 	if it.prompt != unchecked {
