@@ -144,7 +144,8 @@ func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 // Control for the tests above: without forcing, repetitions differ.
 func TestUnforcedRepetitionsAreNot(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "run")
-	must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--tokens", "length", "--force", "length", "--tools", "none", "-n", "2", "--out", out, "-q")
+	must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--tokens", "length", "--force", "length", "--cache-salt", "task",
+		"--tools", "none", "-n", "2", "--out", out, "-q")
 	one, two := readRun(t, filepath.Join(out, "repetition-1")), readRun(t, filepath.Join(out, "repetition-2"))
 	if one.Fidelity.ForcedTokens != 0 || reflect.DeepEqual(one.calls, two.calls) {
 		t.Errorf("%d tokens forced, both repetitions %v", one.Fidelity.ForcedTokens, one.calls)

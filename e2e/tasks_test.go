@@ -82,7 +82,7 @@ func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
 	small, routed := filepath.Join(dir, "small.jsonl"), filepath.Join(dir, "routed.jsonl")
 	must(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(folder, "models", "tiny-moe"), "--out", small)
 	r := startRecorder(t, s, "--routes-dir", s.Routes)
-	first := replayOf(t, small, &r.Server, "--concurrency", "2")
+	first := replayOf(t, small, &r.Server, "--concurrency", "2", "--cache-salt", "task") // so that each task computes its whole prompt
 	r.end(t, syscall.SIGINT)
 	must(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
 	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
