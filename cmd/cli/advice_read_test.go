@@ -18,7 +18,7 @@ type advised struct {
 
 var (
 	mention     = regexp.MustCompile(`(?:^|[\s("])reprise +`)
-	indented    = regexp.MustCompile(`\n +`)
+	indented    = regexp.MustCompile(`\\?\n +`)
 	shellWord   = regexp.MustCompile(`(?:'[^']*'|\S)+`)
 	prose       = regexp.MustCompile(`^([a-z]+|[(\[].*)$`)
 	placeholder = regexp.MustCompile(`^[A-Z][A-Z0-9_/-]*(\.json)?$|…`)

@@ -56,7 +56,7 @@ func mainWithAdvice() {
 	code := run(args, os.Stdin, io.MultiWriter(os.Stdout, &stdout), io.MultiWriter(os.Stderr, &stderr))
 	isOperand := func(word string) bool { return exists(word) || slices.Contains(args[1:], word) }
 	for _, a := range adviceOn(stdout.String()+"\n"+stderr.String(), isOperand) {
-		if strings.Contains(a.line, "--target") {
+		if strings.HasPrefix(a.line, "reprise fit --target") {
 			a.shape = a.line
 		}
 		log, _ := os.ReadFile(file) // the first command finds none
