@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
@@ -82,5 +83,5 @@ func (f *replayFlags) fitAdvice(dir string) string {
 	if pools := f.config.Plan().Pools; len(pools) == 1 && pools[0].Instances > len(f.settings.Targets) {
 		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit asks what a single target stood for
 	}
-	return command
+	return command + " --out " + servercmd.Quote(filepath.Join(dir, "fitted.json"))
 }

@@ -107,4 +107,9 @@ func TestARecommendationWithPoolsIsReplayedAndFitted(t *testing.T) {
 
 	fitted := terminalOutput(t, dir, printedCommand(replayed, "fit"))
 	expect.Says(t, "fit", fitted, "of 20 requests*predicted now")
+	expect.Equal(t, "the fit lists unread columns", strings.Contains(fitted, "not read"), false)
+	terminalOutput(t, dir, "simulate fleet --fitted measured/fitted.json")
+
+	compared := terminalOutput(t, dir, "compare measured/prediction measured")
+	expect.Says(t, "comparison", compared, "a replay does not record its GPUs")
 }

@@ -26,7 +26,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 	fewest := min(len(c.sides[0]), len(c.sides[1]))
 	switch {
 	case c.Base.Live != c.New.Live:
-		c.Method, c.NoVerdict = Crossed, "a simulation against a measurement shows the error of the simulation"
+		c.Method, c.NoVerdict = Crossed, "a difference is the simulation's error only if it describes the measured servers"
 	case c.Base.Live && fewest == 1:
 		c.Method = Single
 		c.NoVerdict = "With one run per side, a difference may be chance. Run each side five times: reprise replay … --against URL2 -n 5"

@@ -214,6 +214,7 @@ func readRun(dir string, o Options) ([]*Load, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
+	l.NotRead = nil // the columns are Reprise's own
 	l.Benchmark = true
 	l.Figures = l.figures()
 	r, err := rundir.Open(dir)

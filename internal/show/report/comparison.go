@@ -91,6 +91,8 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		t.AddText(name, "not known: a log does not record its settings")
 	case hasLog:
 		t.AddText("settings", "not known: a log does not record them")
+	case r.Method == compare.Crossed:
+		t.AddText(name, "perhaps the fleet: a replay does not record its GPUs or their layout")
 	case len(r.Changed) == 0:
 		t.AddText(name, "no setting")
 	}

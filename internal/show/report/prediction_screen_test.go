@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func TestAPredictionIsShownWithItsErrorItsRangeAndOnlyItsOwnWarnings(t *testing.T) {
+func TestAPredictionIsShownWithItsChangeItsRangeAndOnlyItsOwnWarnings(t *testing.T) {
 	mean := func(label, key string, predicted, measured compare.Number) compare.Figure {
 		return compare.Figure{
 			Measure:  compare.Measure{Label: label, Unit: "ms", Summary: key},
@@ -31,8 +31,8 @@ func TestAPredictionIsShownWithItsErrorItsRangeAndOnlyItsOwnWarnings(t *testing.
 	expect.NoError(t, page.WriteText(&screen, []page.Table{PredictionTable(r, expected)}, false))
 
 	expect.Equal(t, "screen", strings.Fields(screen.String()), strings.Fields(`
-		      predicted  measured    error  range for real servers
-		TTFT     200 ms    400 ms  −50.0 %  100 ms to 300 ms
-		TPOT    22.0 ms   20.0 ms  +10.0 %  18.0 ms to 26.0 ms
+		      predicted  measured   change  range for real servers
+		TTFT     200 ms    400 ms +100.0 %  above 100 ms to 300 ms
+		TPOT    22.0 ms   20.0 ms   −9.1 %  within 18.0 ms to 26.0 ms
 		! predicted: Idle. [idle_instances]`))
 }
