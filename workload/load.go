@@ -267,6 +267,8 @@ func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 		remedy = "let the run last longer"
 	case spanMs >= needMs:
 		return fmt.Sprintf("measure between %s and %s", human.Duration(buildUpMs), human.Duration(spanMs))
+	case m.driver.lastStartMs < needMs:
+		remedy = "raise --duration, which ended the arrivals, to at least " + human.Duration(needMs)
 	case a.Rate != nil && spanMs > 0 && !a.Capped():
 		const enoughRequests = 500 // to meet the bursts that chance makes
 		r := m.driver.trace.Report()

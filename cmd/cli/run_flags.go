@@ -67,6 +67,9 @@ func setupsOf(args []string) []string {
 // sources returns the inputs of the configuration that the command line describes.
 func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.Sources, err error) {
 	sources = config.Sources{Trace: f.trace, OnUnroutable: f.unroutable, Set: f.set}
+	if err := checkReplayInputs(cmd, slices.Concat(args, f.trace), f.quiet); err != nil {
+		return sources, err
+	}
 	if err := sources.AddFiles(setupsOf(args)...); err != nil {
 		return sources, err
 	}

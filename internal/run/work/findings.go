@@ -42,10 +42,7 @@ func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
 
 // DurationFindings names a duration that outlasts the tasks of an open loop.
 func (p *Prepared) DurationFindings() (findings metrics.Findings) {
-	a := p.spec.Arrival
-	report := p.Timed.Report()
-	fillsDuration := a.Mode != workload.ModeTrace || (p.Generated != nil && a.Rate != nil)
-	if a.Profile != nil && !fillsDuration && report.LastMs <= traceTimeAtEnd(report, a) {
+	if p.outlastsTasks() {
 		findings.Join(metrics.NoEffect("--duration", "all tasks start before its end, and an open loop does not repeat them"))
 	}
 	return findings

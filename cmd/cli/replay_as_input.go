@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// checkReplayInputs refuses a folder of several replays as an input, and says of a single one that its fleet is not taken.
+func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
+	for _, dir := range args {
+		if filepath.Base(dir) == rundir.InfoFile {
+			dir = filepath.Dir(dir)
+		}
+		if first := firstOfSeveralReplays(dir); first != "" {
+			return fmt.Errorf("%s holds several replays; give one of them, such as %s", dir, first)
+		}
+
+		prediction := filepath.Join(dir, rundir.PredictionFolder)
+		if strings.HasPrefix(filepath.Base(dir), "repetition-") {
+			prediction = filepath.Join(dir, "..", rundir.PredictionFolder)
+		}
+		if isRun(dir) && isRun(prediction) && !quiet {
+			remark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too", dir, prediction))
+		}
+	}
+	return nil
+}
+
+// firstOfSeveralReplays returns the first run in a folder of repetitions or of two sides, and otherwise "".
+func firstOfSeveralReplays(dir string) string {
+	entries, _ := rundir.Entries(dir) // a file has none
+	for _, entry := range entries {
+		if !rundir.IsRepetition(entry) && !slices.Contains([]string{"base", "new", rundir.PredictionFolder}, entry.Name()) {
+			return "" // it may be a folder of traces
+		}
+	}
+
+	base := filepath.Join(dir, "base")
+	for _, run := range []string{rundir.RepetitionDir(dir, 1), rundir.RepetitionDir(base, 1), base} {
+		if input.Exists(filepath.Join(run, rundir.LiveFile)) {
+			return run
+		}
+	}
+	return ""
+}
