@@ -3,11 +3,11 @@ package work
 import (
 	"bufio"
 	"cmp"
-	"os"
 	"path/filepath"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -46,7 +46,7 @@ func readInfo(dir string) gjson.Result {
 		return gjson.ParseBytes(text)
 	}
 
-	journal, err := os.Open(filepath.Join(dir, rundir.JournalFile))
+	journal, err := input.Open(filepath.Join(dir, rundir.JournalFile))
 	if err != nil {
 		return gjson.Result{}
 	}
