@@ -31,7 +31,7 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Printf("%d instances: p90 TTFT %.0f s, overload %t\n", n, r.Summary.Latencies.TTFT.P90/1000, r.Findings.Has("overload"))
+		fmt.Printf("%d instances: p90 TTFT %.0f s, overload %t\n", n, r.Summary.Latencies.TTFT.P90/1000, r.Summary.Overloaded())
 	}
 	// Output:
 	// 2 instances: p90 TTFT 222 s, overload true
