@@ -290,7 +290,9 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 	uncountable := w.leader().pool.Uncounted || w.owner.object.kind == "DaemonSet"
 	switch {
 	case site.Autoscaled && site.Autoscaler.IsPlanner:
-		e.step(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: let it and its max_gpu_budget have %s ready at the peak", servers(want, pool.Role))
+		minimumKey := strings.TrimPrefix(pool.Role+"_min_endpoint", "_")
+		e.step(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
+			servers(want, pool.Role), minimumKey, want)
 	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet dearer
 		e.step(at, "let the autoscaler have %s ready at the peak", servers(want, pool.Role))
 	case site.Autoscaled && want == pool.Servers:
