@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -254,6 +255,11 @@ func (s *servers) compareServer(l *measured.Load, found *metrics.Findings) {
 		})
 	}
 	Doubt(l.Name, differences, found)
+
+	if l.Server.HasUnreadCommand && s.base.Fleet() == nil {
+		found.Add("description_in_doubt", "The server command in %s is not read, so the effect of its flags may be mistaken for the server's speed: %s.",
+			l.Name, advice.On("", "give it with --server-command"))
+	}
 }
 
 // Doubt adds a finding for each difference between a measurement and its description.

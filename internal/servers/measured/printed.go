@@ -61,6 +61,8 @@ var (
 	// variable or an ellipsis.
 	printedCommand = regexp.MustCompile(`(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`)
 	printedPace    = regexp.MustCompile(`--(request.rate|max.conc|ramp.up|config|use.trace)|(^|(^| )[^- ]\S* )"?\$[{@A-Za-z]| \.\.\.( |$)|…`)
+	// printedServerCommand matches the command of a server, with a flag on its line or with further lines.
+	printedServerCommand = regexp.MustCompile(`((vllm|sglang) serve|trtllm-serve|sglang\.launch_server|openai\.api_server)( .*)? (--?[a-z]|\\)`)
 	// decoration matches the colours of a terminal, and Markdown's marks for bold type and code.
 	decoration    = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]|[*`]|__")
 	groupedDigits = regexp.MustCompile(`^\d{1,3}(,\d{3})+(\.\d+)?$`)
@@ -132,6 +134,10 @@ func readPrinted(text []byte) (all []result) {
 		}
 	}
 	endBlock()
+
+	if len(all) > 0 {
+		all[0].server.HasUnreadCommand = printedServerCommand.Match(text)
+	}
 	return all
 }
 

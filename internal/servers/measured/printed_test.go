@@ -123,3 +123,16 @@ func TestAResultWithinALogHasTheServerThatStartedBeforeIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAServersCommandBesideAResultIsNoticed(t *testing.T) {
+	for command, hasServerFlags := range map[string]bool{
+		"$ vllm serve m --enforce-eager":        true,
+		"vllm serve m \\\n -tp 2":               true,
+		"python -m sglang.launch_server --tp 2": true,
+		"vllm bench serve --model m":            false,
+		"My vllm server is slow with --seed 1":  false,
+	} {
+		results := readPrinted([]byte(command + "\n" + printedByVLLM))
+		expect.Equal(t, command, results[0].server.HasUnreadCommand, hasServerFlags)
+	}
+}

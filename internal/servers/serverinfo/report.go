@@ -15,6 +15,7 @@ type Report struct {
 	Prefill           *trace.Server  // nil without such workers
 	Prefills, Decodes int            // their numbers
 	Log               *enginelog.Log // nil unless the input is an engine's log
+	HasUnreadCommand  bool           // a server's command was pasted beside a printed result
 }
 
 // IsEmpty reports whether the input says nothing of its servers.
