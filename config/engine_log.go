@@ -93,7 +93,7 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, d *description) {
 		r.remark("", "The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
 	}
 	if log.Servers > 1 && !r.final.wrote(countKey) {
-		r.note("", "%s has lines of %d servers, but does not tell how many ran at once: %s.", d.name, log.Servers, countServers)
+		r.note("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.", d.name, log.Servers, countServers)
 	}
 	if log.Memory.Lacking {
 		r.note("", "The server of %s ran out of memory: give that log to reprise explain.", d.name)

@@ -114,3 +114,11 @@ func TestSGLangRunsFCFSWithoutItsCache(t *testing.T) {
 		expect.Same(t, flag, lastPool(t, b).Engine.SGLang.SchedulePolicy, want)
 	}
 }
+
+func TestALogOfSeveralServersAsksForTheirNumber(t *testing.T) {
+	const start = " INFO 07-04 08:59:00 [cli_args.py:309] non-default args: {'model': 'Qwen/Qwen3-8B'}\n"
+	const log = "[pod/a/vllm]" + start + "[pod/b/vllm]" + start
+
+	expect.Says(t, "uncounted", deployedRun(t, log), "2 servers*only their settings*--instances")
+	expect.Equal(t, "counted", strings.Contains(deployedRun(t, log, countKey+"=2"), "--instances"), false)
+}
