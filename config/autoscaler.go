@@ -80,7 +80,7 @@ func (s servers) yieldAutoscaler(assigned string) {
 	i := slices.IndexFunc(poolRoles, func(role string) bool {
 		return assigned == poolKey(role, countKey) || assigned == poolKey(role, scalingKey)
 	})
-	if i < 0 || s.command == nil {
+	if i < 0 || s.command == nil || s.c.restatesPlanner() {
 		return
 	}
 	isShared := s.c.Cluster.Scaling.Policy == "planner"

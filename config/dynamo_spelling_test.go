@@ -149,7 +149,15 @@ func TestEverySpellingOfADeploymentGivesTheSameRun(t *testing.T) {
 			wanted = append(wanted, `"policy":"planner"*"max_gpu_budget":5`)
 		}
 
-		got := deployedRun(t, respelled.manifest())
+		var restatedKeys []string
+		if rapid.Bool().Draw(rt, "restated mode") {
+			restatedKeys = append(restatedKeys, "cluster.router.mode=kv_router")
+		}
+		if plain.hasPlanner && rapid.Bool().Draw(rt, "restated policy") {
+			restatedKeys = append(restatedKeys, "cluster.scaling.policy=planner")
+		}
+
+		got := deployedRun(t, respelled.manifest(), restatedKeys...)
 		if want := deployedRun(t, plain.manifest()); got != want {
 			rt.Fatalf("%s gives\n%s\nwant\n%s", respelled.manifest(), got, want)
 		}

@@ -317,7 +317,7 @@ func (r *fleetReader) readRouter(i, engines int) {
 	p, router := &r.fleet.Pools[i], r.fleet.Router
 	byProgram := r.c.program != nil && r.c.program.Plays(policy.Router)
 	switch {
-	case byProgram, r.overridden(servercmd.RouterKey), r.overridden(poolKey(p.Role, servercmd.RouterKey)):
+	case byProgram, r.replacesRouter(p.Role):
 	case router != nil:
 		t, gap := router.Translate(p.Role)
 		if gap != nil {
@@ -345,6 +345,23 @@ func (r *fleetReader) readRouter(i, engines int) {
 		r.add(i, script.Word{}, servercmd.Setting{Key: servercmd.RouterKey, Value: "random"})
 		r.note(servercmd.RouterKey, "No router was found, so the run assumes \"random\", as a Kubernetes Service balances: %s.", nameRouter)
 	}
+}
+
+// replacesRouter reports whether an argument gives the pool of a role a mode that the fleet's own router does not have.
+func (r *fleetReader) replacesRouter(role string) bool {
+	key := poolKey(role, servercmd.RouterKey)
+	if !r.overridden(key) {
+		key = servercmd.RouterKey
+	}
+	if !r.overridden(key) || r.fleet.Router == nil {
+		return r.overridden(key)
+	}
+
+	mode, _ := keys.Lookup(r.final, key)
+	translation, _ := r.fleet.Router.Translate(role)
+	return !slices.ContainsFunc(translation.Settings, func(s servercmd.Setting) bool {
+		return s.Key == servercmd.RouterKey && s.Value == mode.String()
+	})
 }
 
 // set applies a pool's setting: to the common key if all pools agree, and otherwise to the pool's own.

@@ -24,10 +24,18 @@ func (c *Config) hasDeployedPlanner() bool {
 	return c.Cluster.Scaling.Policy == "planner" && c.ofServer(scalingKey)
 }
 
+// restatesPlanner reports whether the user asks for the Planner, and a deployment's files have settings for it.
+func (c *Config) restatesPlanner() bool {
+	if c.Cluster.Scaling.Policy != "planner" || c.ofServer(scalingKey) || c.serverText.command == nil {
+		return false
+	}
+	return slices.ContainsFunc(c.serverText.command.Keys, func(key string) bool { return strings.HasPrefix(key, plannerPrefix) })
+}
+
 // settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and the
-// engines are resolved. If not, the fleet is fixed. What the user's own keys of the Planner cause is left to be refused.
+// engines are resolved. If not, its keys are dropped. What the user's own keys of the Planner cause is left to be refused.
 func (c *Config) settlePlanner() {
-	if !c.hasDeployedPlanner() {
+	if !c.hasDeployedPlanner() && !c.restatesPlanner() {
 		return
 	}
 	pools := c.pools()
@@ -100,7 +108,8 @@ func (c *Config) plannerWithConstantPredictor() string {
 	return fmt.Sprintf("cluster.scaling={policy: planner, planner: {%s, load_predictor: constant}}", strings.Join(entries, ", "))
 }
 
-// dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason.
+// dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason. The fleet is then fixed,
+// unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
 	plannerKeys := lists.Where(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
 	for _, key := range plannerKeys {
@@ -125,6 +134,10 @@ func (c *Config) dropPlanner(reason string) {
 		if isAutoscalerNote(key) {
 			record.Notes[key] = []string{note}
 		}
+	}
+	if c.restatesPlanner() && record.Notes != nil {
+		unusedNote := fmt.Sprintf("The run does not use the settings of the deployment's Planner (%s), because %s.", filepath.Base(where), reason)
+		record.Notes[""] = append(slices.Clone(record.Notes[""]), unusedNote)
 	}
 	c.serverText.command = &record
 }

@@ -110,3 +110,13 @@ func TestThePlannerIsReadAsItsVersionReadsIt(t *testing.T) {
 		expect.Says(t, c, deployedRun(t, dynamoWorker+planner), c.want)
 	}
 }
+
+func TestARestatedPlannerUsesOrNamesTheSettingsOfTheDeployment(t *testing.T) {
+	for settings, want := range map[string]string{
+		`"max_gpu_budget": 12`:                               `"max_gpu_budget":12`,
+		`"max_gpu_budget": 12, "optimization_target": "sla"`: `"max_gpu_budget":8*does not use the settings*arima`,
+	} {
+		run := deployedRun(t, dynamoPair+plannerWith(settings), scalingKey+"=planner", "cluster.decode.num_instances=2")
+		expect.Says(t, settings, run, `"policy":"planner"*`+want)
+	}
+}

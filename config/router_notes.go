@@ -11,8 +11,9 @@ import (
 // noteRouter says what the run assumes about the fleet's own router, which has some mode.
 func (r *fleetReader) noteRouter(mode string) {
 	router := r.fleet.Router
+	noteKey := when(!r.overridden(servercmd.RouterKey), servercmd.RouterKey) // the notes outlast an argument that restates the mode
 	if hidden := router.HiddenFlags(); hidden != nil {
-		r.note(servercmd.RouterKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
+		r.note(noteKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
 			router.Name(), servercmd.NameVariables(hidden))
 	}
 
@@ -20,10 +21,10 @@ func (r *fleetReader) noteRouter(mode string) {
 	tracksLoad := !slices.Contains([]string{"round_robin", "random", "session_affinity"}, mode)
 	switch replicas := r.fleet.RouterReplicas; {
 	case replicas > 1 && tracksLoad:
-		r.note(servercmd.RouterKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
+		r.note(noteKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
 			replicas, router.Name())
 	case replicas > 1:
-		r.remark(servercmd.RouterKey, oneRouter, replicas, router.Name())
+		r.remark(noteKey, oneRouter, replicas, router.Name())
 	}
 }
 
