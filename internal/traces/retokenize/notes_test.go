@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,6 +104,11 @@ func TestMoreCachedTokensThanTheHashesShareShowBothHitRates(t *testing.T) {
 
 	// The prompts share 200 of their 1,000 tokens. The limit is 1 − (0.8 − 0.02) ÷ 1.2 = 35 %.
 	notesByCount := map[string]string{"null": "", "0": "", "340": "", "360": "only 20.0*reported 36.0"}
+	invalidCounts := []string{"-1", "360.5", `"n/a"`, "1e12", "{}"}
+	for _, count := range invalidCounts {
+		notesByCount[count] = ""
+	}
+
 	for format, form := range rowForms {
 		for count, want := range notesByCount {
 			text := fmt.Sprintf(form, 1, 200, "[1,2]", "")
@@ -113,6 +119,8 @@ func TestMoreCachedTokensThanTheHashesShareShowBothHitRates(t *testing.T) {
 			source, err := formats.Open([]string{path}, formats.Options{Format: format, BlockSize: 100})
 			expect.NoError(t, err)
 			expect.Says(t, format+" "+count, SharingNote(source), want)
+			isNamed := strings.Contains(fmt.Sprint(source.Report().Notes), "not a count")
+			expect.Equal(t, format+" "+count, isNamed, slices.Contains(invalidCounts, count))
 
 			firstTask, err := hitRatesOf(source, 200)
 			expect.NoError(t, err)

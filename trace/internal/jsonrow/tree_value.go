@@ -198,7 +198,7 @@ func (v Value) number() float64 {
 
 // Int returns a whole number from low to high.
 func (v Value) Int(low, high int64) int64 {
-	if f := v.number(); f == math.Trunc(f) && f >= float64(low) && f <= float64(high) {
+	if f := v.number(); isIntegerWithin(f, low, high) {
 		return int64(f)
 	}
 	if !v.optional || v.Exists() {
@@ -209,6 +209,13 @@ func (v Value) Int(low, high int64) int64 {
 
 // Count returns an integer from 0 to 2^31 − 1.
 func (v Value) Count() int32 { return int32(v.Int(0, math.MaxInt32)) }
+
+// IsCount reports whether the value is a number that [Value.Count] accepts.
+func (v Value) IsCount() bool { return isIntegerWithin(v.number(), 0, math.MaxInt32) }
+
+func isIntegerWithin(f float64, low, high int64) bool {
+	return f == math.Trunc(f) && f >= float64(low) && f <= float64(high)
+}
 
 // MaxTokens is the most tokens of a prompt or an output. The longest context of a served model is
 // Llama 4 Scout's 10,485,760.

@@ -157,8 +157,13 @@ func (p *Pass) Record(n *trace.Node, startMs, firstTokenMs, endMs float64) {
 	}
 }
 
-// RecordCached keeps the hit in the prefix cache that a server reported for a call.
-func RecordCached(n *trace.Node, tokens jsonrow.Value) {
+// RecordCached keeps the hit in the prefix cache that a server reported for a call. The call is valid without it.
+func (p *Pass) RecordCached(n *trace.Node, tokens jsonrow.Value) {
+	if tokens.Exists() && !tokens.IsCount() {
+		p.Note("requests whose cached tokens are ignored, because they are not a count")
+		return
+	}
+
 	if n.Details != nil && n.Details.Recorded != nil {
 		n.Details.Recorded.CachedTokens = min(tokens.Count(), n.InputTokens)
 		n.Details.Recorded.CacheMiss = tokens.Exists() && tokens.Count() == 0

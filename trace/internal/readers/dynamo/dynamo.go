@@ -106,7 +106,7 @@ func (e *event) readRequest(p *reading.Pass, v jsonrow.Value) {
 	p.Prompt(&e.call, replay.Get("input_sequence_hashes"))
 	p.Details(&e.call).Model = v.Opt("model").Text()
 	p.Record(&e.call, e.startMs, e.startMs+v.Opt("ttft_ms").Millis(), e.endMs)
-	reading.RecordCached(&e.call, v.Opt("cached_tokens"))
+	p.RecordCached(&e.call, v.Opt("cached_tokens"))
 }
 
 func (e *event) readTool(v jsonrow.Value) {

@@ -66,7 +66,7 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
 		ttft.Opt("unit").Word("ms")
 		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(), meta.Opt("request_end_ns").Nanos())
-		reading.RecordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
+		p.RecordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
 		p.Single(t, startMs, n)
 		return nil
 	})
@@ -150,7 +150,7 @@ func recordGuideLLM(p *reading.Pass, n trace.Node, r jsonrow.Value) trace.Node {
 	}
 	startMs := p.Origin(r.Get("request_start_time", "start_time").Seconds())
 	p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(), r.Opt("request_end_time", "end_time").Seconds())
-	reading.RecordCached(&n, r.Opt("cached_tokens"))
+	p.RecordCached(&n, r.Opt("cached_tokens"))
 	return n
 }
 

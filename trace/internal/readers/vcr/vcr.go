@@ -56,7 +56,7 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 		decodeMs = 0
 	}
 	p.Record(&n, startMs, firstMs, firstMs+float64(decodeMs))
-	reading.RecordCached(&n, v.Opt("cached_tokens"))
+	p.RecordCached(&n, v.Opt("cached_tokens"))
 	p.Single(t, startMs, n)
 	return nil
 }
