@@ -180,6 +180,17 @@ func TestALogAgreesWithItsRun(t *testing.T) {
 	}
 }
 
+func TestNoRouterChangesWhatALogShows(t *testing.T) {
+	slow.Skip(t)
+	const explain = "explain --gpu h100-sxm --json ../../examples/server.log"
+	const holdingRouter = " --router kv_router --set cluster.router.queue_threshold=0"
+	const verdict = "[text,log,limits]"
+
+	routed := quietly(t, explain+holdingRouter)
+	expect.Says(t, "findings", routed.Get("findings").Raw, "--router has no effect")
+	expect.Equal(t, "verdict", routed.Get(verdict).Raw, quietly(t, explain).Get(verdict).Raw)
+}
+
 // With -update, this writes the sample anew.
 func TestTheSampleLogQueuesBehindItsLimit(t *testing.T) {
 	const sample = "../../examples/server.log"

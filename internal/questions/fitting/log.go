@@ -116,7 +116,15 @@ func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
 		speedup /= l.Speed.Of(engine).Factor
 	}
 	base := l.servers.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
-	return base.With(keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup)))
+	assignments := []keys.Assignment{keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup))}
+
+	// The logged requests have passed any router. Only the server's own choice among its ranks remains.
+	if fleet := base.Fleet(); fleet != nil && l.Pool().Engine.DPSize > 1 && fleet.Pools[0].Command().BalancesRanks() {
+		for _, s := range fleet.Pools[0].Command().Balancer(1) {
+			assignments = append(assignments, keys.Assign("the log", s.Key, s.Value))
+		}
+	}
+	return base.Without("cluster.router").With(assignments...)
 }
 
 // Check judges the TPOT, of any engine that is [Logged.Slowest]. It has no load if the log does not show the speed.
