@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -216,4 +217,13 @@ func TestAModelsContextAndDayAreTheFirstValidOnes(t *testing.T) {
 		expect.Same(t, text, limit(dir, "config.json", "a", "b"), want)
 	}
 	expect.Same(t, "the first date", Day("soon", "2025-03-04").Day(), 4)
+}
+
+func TestCopiesOfARetokenizedTraceKeepItsHits(t *testing.T) {
+	first, second := taskOf(dialects["chat"]...), taskOf(dialects["messages"]...)
+	first.ID = "first"
+	second.ID = "second"
+
+	converted := must(Trace(trace.Of(trace.Header{}, first, second), must(Open(smallModel, "", referenceDay))))
+	expect.Equal(t, "it has hits", copylaw.Check(t, converted) > 0, true)
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -34,6 +36,8 @@ func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
 	if err != nil || len(all) != 2400 {
 		t.Fatalf("%d tasks, %v", len(all), err)
 	}
+	expect.Equal(t, "cached tokens of unrelated prompts", copylaw.Check(t, tr), 0)
+
 	for i, want := range []struct{ cv, input float64 }{{2, 11}, {0.52, 99}} {
 		last, squares, input := float64(i+1)*600_000, 0.0, 0.0
 		for _, task := range all[i*1200:][:1200] {
