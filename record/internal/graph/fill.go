@@ -61,8 +61,8 @@ func (b *builder) runsForResults(it, before *item, others []*item) (runs []*item
 		}
 	}
 
-	// If every tool made calls of its own, one of them went on after the last of those.
-	wentOn := last.asker == before && !last.isDelegated && it.start-last.end >= overheadMs
+	// If every tool made calls of its own, one of them went on after the last of those. A summary follows the tools.
+	wentOn := last.asker == before && !last.isDelegated && !last.isSummary && it.start-last.end >= overheadMs
 	if len(plainTools) == 0 && wentOn {
 		return []*item{b.toolRun(before, b.likeliestTool(last, it), it, others)}
 	}
