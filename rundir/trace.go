@@ -22,7 +22,7 @@ import (
 func TraceOf(t trace.Trace) Trace {
 	r := t.Report()
 	info := Trace{Format: t.Header().Format, Digest: Digest(t), Rows: int64(r.Rows), Used: int64(r.Rows)}
-	info.Recording = slices.Contains([]string{"record", "otlp"}, t.Header().Source.Format)
+	info.Recording = tasks.IsRecording(t.Header())
 	if info.Recording {
 		info.RecordedHitRatio = r.RecordedHitRatio()
 	}

@@ -8,16 +8,20 @@ import (
 )
 
 // CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. The warnings say where copies
-// of a task may behave differently from more real users, above all in the prefixes that they share.
+// of a task may behave differently from more real users, above all in the prefixes that they share. Guessed tasks
+// get a warning under any load that gives them new start times, since that separates the parts of a job.
 func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
 	repeats := s.Users != nil || s.Profile != nil
 	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
-	if !repeats && !scalesUp {
-		return nil, nil
-	}
-	if why := t.Header().Doubt; why != "" {
+	makesCopies := repeats || scalesUp
+	movesTasks := s.Mode == ModeConcurrency || s.DrawnArrivals() != nil
+	if why := t.Header().Doubt; why != "" && (makesCopies || movesTasks) {
 		found.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
 	}
+	if !makesCopies {
+		return found, nil
+	}
+
 	hidden, err := transform.HidesPreambles(t) // a preamble is the system prompt with the tool definitions
 	if hidden {
 		found.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+

@@ -59,3 +59,10 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 		}
 	}
 }
+
+func TestGuessedTasksGetAWarningWhenALoadMovesThem(t *testing.T) {
+	findings, err := workload.CopyFindings(trace.Of(guessedTasks), workload.Settings{Mode: workload.ModeConcurrency})
+	if err != nil || !findings.Has("tasks_in_doubt") {
+		t.Errorf("%v, %v; want tasks_in_doubt", findings, err)
+	}
+}

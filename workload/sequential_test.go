@@ -140,3 +140,38 @@ func TestRandomArrivalsStayAnOpenLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestAPoolThatKeepsItsRecordedTimesGetsAFinding(t *testing.T) {
+	namedTasks := trace.Header{Source: trace.Origin{Format: "record"}}
+	for name, c := range map[string]struct {
+		header  trace.Header
+		options []workload.Option
+		workers int
+		want    []metrics.Weight
+	}{
+		"a replay of named jobs": {namedTasks, []workload.Option{workload.LateFeedback()}, 3, []metrics.Weight{metrics.Caution}},
+		"a simulation":           {guessedTasks, nil, 3, []metrics.Weight{metrics.Caution}},
+		"one job after another":  {namedTasks, nil, 1, []metrics.Weight{metrics.Note}},
+		"a server's log":         {trace.Header{}, nil, 3, nil},
+	} {
+		latenciesMs := slices.Repeat([]float64{1000}, 9)
+		startsMs := poolStarts(c.workers, latenciesMs)
+		recording := trace.Of(c.header, recordedCalls(startsMs, latenciesMs)...)
+		d, err := workload.New(recording, workload.Defaults(), workload.Limits{}, c.options...)
+		expect.NoError(t, err)
+
+		play(d, func(call workload.Call) (float64, metrics.Status) {
+			expect.Equal(t, name, call.DueMs, startsMs[call.Row])
+			return 100, metrics.Completed
+		})
+
+		var summary metrics.Summary
+		d.Describe(&summary)
+		var weights []metrics.Weight
+		for _, finding := range summary.Findings {
+			expect.Says(t, name, finding.Text, fmt.Sprint("--concurrency ", c.workers))
+			weights = append(weights, finding.Weight)
+		}
+		expect.Equal(t, name, weights, c.want)
+	}
+}

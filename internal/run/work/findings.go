@@ -31,7 +31,8 @@ func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
 	}
 
 	report := t.Report()
-	if a.Turns != workload.TurnsAfterPrevious && report.Independent {
+	mayWaitForWorker := t.Header().Doubt != "" // see workload.RecordedWorkers
+	if a.Turns != workload.TurnsAfterPrevious && report.Independent && !mayWaitForWorker {
 		findings.Join(metrics.NoEffect("arrival.turns", "no request of this trace waits for another"))
 	}
 	if a.IdleCaps != nil && report.Independent && a.Users == nil { // users join the requests of a session

@@ -25,12 +25,13 @@ const (
 	AtMost               // a limit on requests may end the run sooner
 )
 
-// Length returns the duration of a timed closed loop. It plays any other load on a server that takes no time.
+// Length returns the duration of a timed closed loop. It replays any other load on a server that takes no time.
 func (p *Prepared) Length() (Length, error) {
 	limits := p.spec.Limits
 	maxMs := *cmp.Or(limits.MaxSimTimeMs, new(math.Inf(1)))
 
-	driver, err := workload.New(p.Played, p.DriverArrival, limits, p.DriverOptions...)
+	options := append([]workload.Option{workload.RecordedWorkers()}, p.DriverOptions...)
+	driver, err := workload.New(p.Played, p.DriverArrival, limits, options...)
 	if err != nil {
 		return Length{}, err
 	}

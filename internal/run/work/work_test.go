@@ -102,3 +102,19 @@ func FuzzFindBegun(f *testing.F) {
 		}
 	})
 }
+
+func TestARecordedClosedLoopLastsAtLeastForItsPauses(t *testing.T) {
+	var calls []*trace.Task
+	for _, startMs := range []float64{0, 1020, 2040} {
+		call := trace.Node{ID: fmt.Sprint(startMs), Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
+		call.Details = &trace.Details{Recorded: &trace.Recorded{StartMs: startMs, EndMs: startMs + 1000}}
+		calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: startMs, Nodes: []trace.Node{call}})
+	}
+	prepared, err := Prepare(Spec{Trace: trace.Of(trace.Header{Doubt: "single calls"}, calls...), Arrival: workload.Defaults()})
+	expect.NoError(t, err)
+
+	length, err := prepared.Length()
+
+	expect.NoError(t, err)
+	expect.Equal(t, "length", length, Length{40, 3, AtLeast})
+}

@@ -107,3 +107,8 @@ func Pieces(dst []token.Leaf, s *token.Seq, skip int) []token.Leaf {
 
 // BlockID derives a block id from two numbers. It fits the signed 64-bit integers of other tools.
 func BlockID(scope, id uint64) uint64 { return uint64(token.Chain(token.Key(scope), id)) >> 1 }
+
+// IsRecording reports whether reprise record made a trace, as a proxy or from spans.
+func IsRecording(h trace.Header) bool {
+	return h.Source.Format == "record" || h.Source.Format == "otlp"
+}
