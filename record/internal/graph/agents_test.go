@@ -38,7 +38,7 @@ func TestACallWaitsForTheAgentsThatItHearsFrom(t *testing.T) {
 		"a quoted peer":           {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(50, 900, alone)), with(inA+`,"talk":{"quotes":[{"of":2}]}`, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
 		"a peer that is unheard":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(50, 900, alone)), with(inA, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0"},
 		"agents that take turns":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(100, 900, alone)), with(inA, callAt(910, 990, nextTurn))}, "a/1", "b/0+10"},
-		"a side call in a pause":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(100, 900, alone)), with(inA, callAt(9000, 9100, nextTurn))}, "a/1", "a/0/w+0"},
+		"a side call in a pause":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(100, 900, alone)), with(inA, callAt(9000, 9100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
 		"two quoted answers":      {calls{callAt(0, 100, says), callAt(10, 200, alone), callAt(200, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1},{"of":2}]}`)}, "s3/0", "s1/0+0 s2/0+0"},
 		"its own summary":         {calls{callAt(0, 100, says), callAt(120, 300, `"talk":{"chain":[30],"roles":"u","system":{"digest":5},"quotes":[{"of":1}]}`)}, "s1/1", "s1/0+20"},
 		"an unfinished answer":    {calls{callAt(0, 100, says), callAt(99, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1}]}`)}, "s2/0", ""},

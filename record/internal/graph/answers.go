@@ -71,6 +71,7 @@ func (b *builder) noteUncertain() {
 	for _, it := range b.calls {
 		t, who := it.call.Talk, b.who(it)
 		switch {
+		case b.journal.FromSpans: // spans have no headers
 		case t == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
 		case it.evidence == First && (strings.Contains(t.Joined().Roles, "a") || who.Previous != ""):
 			orphans = append(orphans, it)
@@ -81,6 +82,8 @@ func (b *builder) noteUncertain() {
 
 	b.noteItems(lists.Where(b.calls, func(it *item) bool { return it.mayHideCall }), "call",
 		"the wait before %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times")
+	b.noteItems(lists.Where(b.calls, func(it *item) bool { return it.isWaitAssumed }), "call",
+		"a replay makes %s wait for a side call between two turns (first: %s): the recording cannot show whether the agent did")
 	b.noteItems(orphans, "call", "%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time")
 	b.noteItems(guessed, "call", "%s with an uncertain predecessor (first: %s): several calls gave the same outputs")
 	if len(orphans)+len(guessed) > 0 {

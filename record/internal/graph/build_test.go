@@ -23,7 +23,7 @@ func anyJournal(t *rapid.T) *journal.Journal {
 		return journal.Quote{Of: rapid.Int64Range(0, 8).Draw(t, "of"), Arg: name.Draw(t, "arg"), Result: name.Draw(t, "result")}
 	})
 	j := &journal.Journal{FromSpans: rapid.Bool().Draw(t, "spans")}
-	j.TraceIDs = map[string]bool{"a": j.FromSpans, "b": j.FromSpans}
+	j.BareTraces = map[string]bool{"a": j.FromSpans, "b": j.FromSpans}
 	calls := rapid.Int64Range(0, 8).Draw(t, "calls")
 	for seq := int64(1); seq <= calls; seq++ {
 		start := ms()

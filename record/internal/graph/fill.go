@@ -20,6 +20,8 @@ func (t *taskOrder) fillWait(it, before *item, causes, runs []*item) {
 	case len(runs) > 0, len(it.newResults) > 0 && before.hasMarkedRuns:
 		for _, run := range runs {
 			trimMarkedRun(run, others)
+			isInsideRun := func(o *item) bool { return o.parentSession == "" && run.mayHaveMade(o) }
+			it.mayHideCall = it.mayHideCall || slices.ContainsFunc(others, isInsideRun)
 		}
 	case len(it.newResults) > 0:
 		runs = t.runsForResults(it, before, others)
@@ -180,12 +182,15 @@ func (b *builder) addInferred(it *item, causes ...*item) {
 	b.put(it)
 }
 
+// mayHaveMade reports whether the call o lies inside a marked tool run, and is not known to belong to another tool.
+func (it *item) mayHaveMade(o *item) bool {
+	isOfOtherTool := o.toolID != "" && o.toolID != it.mark.Tool && toolIndex(o.asker, it.mark.Tool) >= 0
+	return o.start >= it.start && o.end <= it.end && o.placed > it.placed && !isOfOtherTool
+}
+
 // trimMarkedRun ends a marked tool run where its sub-agent begins, if the run ended just after that sub-agent.
 func trimMarkedRun(run *item, causes []*item) {
-	nestedCalls := lists.Where(causes, func(o *item) bool {
-		isOfOtherTool := o.toolID != "" && o.toolID != run.mark.Tool && toolIndex(o.asker, run.mark.Tool) >= 0
-		return o.start >= run.start && o.placed > run.placed && o.endsWait(run.start, run.end) && !isOfOtherTool
-	})
+	nestedCalls := lists.Where(causes, func(o *item) bool { return run.mayHaveMade(o) && o.endsWait(run.start, run.end) })
 	if len(nestedCalls) == 0 {
 		return
 	}

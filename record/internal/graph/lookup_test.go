@@ -142,22 +142,6 @@ func TestAnAnswerThatIsAwaitedStartsAnotherConversationOnlyInANewMessage(t *test
 	expect.Same(t, "a header names another task", r.Calls[1].Evidence, First)
 }
 
-func TestOnlyAnOngoingConversationHearsAnAnswer(t *testing.T) {
-	speaker := itemAt(0, 10, alone)
-	for fields, want := range map[string]bool{
-		`"talk":{"roles":"u","quotes":[{"of":1}]}`:                            false,
-		`"talk":{"roles":"uau","quotes":[{"of":1}]}`:                          true,
-		`"talk":{"roles":"uau","quotes":[{"of":1,"arg":"t"}]}`:                false,
-		`"who":{"previous":"r"},"talk":{"roles":"u","quotes":[{"of":1}]}`:     true,
-		`"who":{"conversation":"c"},"talk":{"roles":"u","quotes":[{"of":1}]}`: true,
-	} {
-		later := itemAt(20, 30, fields)
-		later.order = 1
-		f := newFuture([]*item{speaker, later}, map[int64]*item{1: speaker})
-		expect.Same(t, fields, len(f.hearers[speaker.said()]) > 0, want)
-	}
-}
-
 func TestAReusedToolCallIDYieldsToTheMessagesOrLeavesADoubt(t *testing.T) {
 	user := func(startMs float64, id int) *journal.Call {
 		return callAt(startMs, startMs+10, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d,"tools":[{"id":"call_0"}]}`, id, id+1))
@@ -230,9 +214,9 @@ func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 		newBuilder(&journal.Journal{}).unite([]*item{a, b})
 		expect.Same(t, unnamed, a.family == b.family, want)
 	}
-	f := newFamilies(nil)
+	f := newFamilies()
 	f.of("s1", "s2", "").nodes = []*item{{}}
-	name, of := f.anonymous("s1")
+	name, of := f.anonymous("", "s1")
 	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.task, " ", of.unnamed), "s3 s2 false")
 }
 

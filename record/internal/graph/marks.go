@@ -181,7 +181,7 @@ func (b *builder) placeTool(it *item) {
 		it.session = cmp.Or(it.session, o.session)
 	}
 	if it.session == "" {
-		it.session, it.family = b.families.anonymous("")
+		it.session, it.family = b.families.anonymous("", "")
 	} else {
 		it.family = b.families.of(it.session, m.Task, b.statedParent(it.session, ""))
 	}

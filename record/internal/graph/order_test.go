@@ -59,9 +59,6 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 	sideCallInTool := func(talk string) calls {
 		return calls{turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 5, 3000, talk), turnOf(1, "uat", 3010, 4000, bringsOne)}
 	}
-	sideCallInPause := func(talk string) calls {
-		return calls{turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 1010, 2000, ``), turnOf(1, "uau", 9000, 9900, talk)}
-	}
 	sideCallPerTurn := func() calls {
 		return calls{
 			turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 5, 2000, ``),
@@ -78,8 +75,6 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 		"their parent":              {append(subAgents(3010), turnOf(1, "uatt", 5010, 6000, `"answers":["a","b"]`)), "j/3", "j/1+0 j/2+10"},
 		"a guardrail":               {sideCallInTool(``), "j/2", "j/0/t0+0 j/1+10"},
 		"another worker":            {sideCallInTool(likeFirst), "j/2", "j/0/t0+0"},
-		"a side call in a pause":    {sideCallInPause(``), "j/2", "j/0/w+0"},
-		"a new system prompt":       {sideCallInPause(`"system":{"digest":9}`), "j/2", "j/0/w+0[j/0+0 j/1+0]"},
 		"a turn with a side call":   {sideCallPerTurn(), "j/2", "j/0/w+0[j/0+0 j/1+0]"},
 		"the side call of the turn": {sideCallPerTurn(), "j/3", "j/0+7005 j/1+7005"},
 		"agents that take turns": {calls{
@@ -90,6 +85,14 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 			turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 2000, 3000, ``),
 			with(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)), turnOf(1, "uauau", 9000, 9900, ``),
 		}, "j/3", "j/1/w+0[j/1+0 j/2+0]"},
+		"wrapped sub-agents with a pause between": {calls{
+			turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 2000, ``), turnOf(3, "u", 3000, 4000, ``),
+			turnOf(1, "uatt", 4010, 5000, `"answers":["a","b"],"quotes":[{"of":2,"result":"a"},{"of":3,"result":"b"}]`),
+		}, "j/2", "j/0/t1+0[j/0+0 j/1+0]"},
+		"parallel calls after one tool run": {calls{
+			turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 2000, 3000, ``), turnOf(3, "u", 2005, 4000, ``),
+			turnOf(1, "uat", 4010, 5000, bringsOne),
+		}, "j/2", "j/0/t0+5[j/0+0]"},
 		"a debate": {calls{
 			turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 5, 2000, ``),
 			turnOf(1, "uau", 2010, 3000, `"quotes":[{"of":2}]`), turnOf(2, "uau", 2015, 3000, `"quotes":[{"of":1}]`),
@@ -111,7 +114,36 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 		expect.Same(t, name, waitsOf(r, c.id), c.want)
 
 		isNoted := strings.Contains(fmt.Sprint(r.Notes), "may include the calls of another agent")
-		expect.Same(t, name+": the note", isNoted, slices.Contains([]string{"a side call in a pause", "another worker", "a late sub-agent"}, name))
+		expect.Same(t, name+": the note", isNoted, slices.Contains([]string{"another worker", "a late sub-agent"}, name))
+	}
+}
+
+func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
+	chatAround := func(others ...*journal.Call) []*journal.Call {
+		return append([]*journal.Call{turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 9000, 9900, ``)}, others...)
+	}
+	sideCall := func(talk string) *journal.Call { return turnOf(2, "u", 1010, 2000, talk) }
+	secondChat := func(talk string) *journal.Journal {
+		return inOneJob(chatAround(sideCall(talk), turnOf(2, "uau", 12000, 13000, talk))...)
+	}
+	const assumed, hidden = "wait for a side call between two turns", "may include the calls of another agent"
+
+	for name, c := range map[string]struct {
+		journal        *journal.Journal
+		id, want, note string
+	}{
+		"a guardrail":      {journalOfCalls(chatAround(sideCall(`"quotes":[{"of":1}]`))...), "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]", assumed},
+		"a named title":    {inOneJob(chatAround(sideCall(``))...), "j/2", "j/0/w+0[j/0+0 j/1+0]", assumed},
+		"an unnamed title": {journalOfCalls(chatAround(sideCall(``))...), "s1/1", "s1/0/w+0", hidden},
+		"an earlier call":  {inOneJob(chatAround(turnOf(2, "u", 5, 2000, ``))...), "j/2", "j/0/w+0", hidden},
+		"another agent":    {secondChat(``), "j/2", "j/0/w+0[j/0+0 j/1+0]", assumed},
+		"another user":     {secondChat(likeFirst), "j/2", "j/0/w+0", hidden},
+	} {
+		r := Build(c.journal)
+		expect.Same(t, name, waitsOf(r, c.id), c.want)
+		for _, note := range []string{assumed, hidden} {
+			expect.Same(t, name+": "+note, strings.Contains(fmt.Sprint(r.Notes), note), note == c.note)
+		}
 	}
 }
 
@@ -134,6 +166,25 @@ func TestAMarkedToolDoesNotKeepTheTimeOfItsSubAgent(t *testing.T) {
 	expect.Near(t, "the sub-agent's tool", nodeOf(t, r, "a").DurationMs, 490)
 	expect.Near(t, "the other tool", nodeOf(t, r, "b").DurationMs, 2000)
 	expect.Same(t, "the sub-agent", waitsOf(r, "j/1"), "a+0 j/0+0")
+}
+
+func TestAMarkedToolThatGoesOnAfterItsCallIsNoted(t *testing.T) {
+	for callEndMs, want := range map[float64]bool{2000: true, 4990: false} {
+		j := inOneJob(turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 1020, callEndMs, ``), turnOf(1, "uat", 5010, 6000, bringsOne))
+		j.Entries = append(j.Entries,
+			journal.Entry{Mark: &journal.Mark{Kind: journal.ToolStart, Ms: 1010, Tool: "a", Session: "j"}},
+			journal.Entry{Mark: &journal.Mark{Kind: journal.ToolEnd, Ms: 5000, Tool: "a"}})
+
+		isNoted := strings.Contains(fmt.Sprint(Build(j).Notes), "may include the calls of another agent")
+		expect.Same(t, callEndMs, isNoted, want)
+	}
+}
+
+func TestASideCallBetweenTwoUsersJoinsTheCloserOne(t *testing.T) {
+	r := built(turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 3000, 5000, likeFirst),
+		turnOf(3, "u", 5100, 7000, ``), turnOf(1, "uau", 7005, 8000, ``))
+	expect.Same(t, "tasks", r.Size.Tasks, 2)
+	expect.Same(t, "the first user's turn", waitsOf(r, "s1/1"), "s3/0+5")
 }
 
 func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {

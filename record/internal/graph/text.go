@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -46,7 +47,7 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	kept.SamplingVersion = call.SamplingVersion
 	o := it.followed()
 	if o != nil && o.call.Talk != nil {
-		kept.Keep = commonMessages(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
+		kept.Keep = lists.Common(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
 	}
 	if kept.Keep > 0 {
 		kept.Extends = o.id
@@ -62,15 +63,6 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 		kept.Messages = c.messages(it, call, kept.Keep)
 	}
 	return json.Marshal(kept)
-}
-
-// commonMessages returns the number of leading messages that two conversations share.
-func commonMessages(a, b []uint64) int {
-	n := min(len(a), len(b))
-	for n > 0 && a[n-1] != b[n-1] { // each digest covers all earlier messages
-		n--
-	}
-	return n
 }
 
 // changed returns a shared text if it differs from before, or an empty list if it was removed.

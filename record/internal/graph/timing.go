@@ -10,6 +10,8 @@ const (
 	overheadMs = 50
 	// An agent needs at most quickReactionMs to go on after an answer, and up to slowReactionMs after a long wait.
 	quickReactionMs, slowReactionMs = 250, 1000
+	// noticeMs is how soon a message tells an agent that its sub-agent in the background has ended.
+	noticeMs = 5000
 )
 
 // reactionMs returns how near to the end of a wait an event must lie to count as its cause: a tenth of the wait, within

@@ -3,6 +3,8 @@ package graph
 import (
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // A call's context is its prompt followed by its output. The journal stores a prompt as the first Keep tokens of any
@@ -183,15 +185,12 @@ func repeats(it, o *item) bool {
 		return true
 	}
 	chain := then.Joined().Chain
-	return commonMessages(now.Chain, chain) == len(chain)
+	return lists.Common(now.Chain, chain) == len(chain)
 }
 
 // common returns the length of the common prefix of a call's prompt and o's context.
-func (b *builder) common(it, o *item) (n int32) {
+func (b *builder) common(it, o *item) int32 {
 	end := min(it.inputTokens, o.contextTokens())
 	b.input, b.output = it.context(b.input, 0, end), o.context(b.output, 0, end)
-	for n < end && b.input[n] == b.output[n] {
-		n++
-	}
-	return n
+	return int32(lists.Common(b.input, b.output))
 }

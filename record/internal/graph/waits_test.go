@@ -96,7 +96,7 @@ func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
 		"too late for a launch":     {calls{callAt(200, 300, goesOn), callAt(10201, 10300, helps)}, "s2/0", ""},
 		"a tool call starts one":    {calls{callAt(110, 900, helps), callAt(500, 900, helps), callAt(5000, 5100, goesOn)}, "s3/0", ""},
 		"a notice":                  {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5000 s2/0+5000"},
-		"a late notice":             {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5001 s2/0+5001"},
+		"too late for a notice":     {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1/w+0"},
 		"the last chance":           {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+5001 s2/0+5001"},
 		"a quote comes later":       {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/2", "s1/1/w+0"},
 		"the call with that quote":  {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+7900"},

@@ -22,12 +22,12 @@ type Journal struct {
 	Damage  linelog.Damage
 	Running bool     // its recorder is still writing
 	Notes   []string // warnings from its producer
-	// FromSpans is set if the journal was made of OpenTelemetry spans. TraceIDs then says which names of tasks are
-	// only trace ids, of which one job may have several.
-	FromSpans bool
-	TraceIDs  map[string]bool
-	Digest    string // identifies the bytes
-	file      io.ReaderAt
+	// FromSpans is set if the journal was made of OpenTelemetry spans. BareTraces then holds the ids of the traces
+	// that are just one call. Such an id names no job, because a job without a root span has one for each call.
+	FromSpans  bool
+	BareTraces map[string]bool
+	Digest     string // identifies the bytes
+	file       io.ReaderAt
 }
 
 // Open indexes the journal at path. progress, if set, receives the share that has been read. The

@@ -29,10 +29,10 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 	w := writer{forest: newForest(all), originNs: mine[0].StartNs, redacted: redacted, journal: j,
 		askedBy: map[string]string{}, talks: talk.New(redacted), begun: map[string]bool{}, inside: map[*Span]bool{}}
 	j.FromSpans = true
-	j.TraceIDs = map[string]bool{}
 	j.Start.Started = time.Unix(0, int64(min(w.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
 	endMs := w.ms(mine[len(mine)-1].EndNs)
 	mine, j.Notes = w.repair(mine)
+	j.BareTraces = w.bareTraces(mine)
 	for _, s := range mine {
 		if s.isCall() {
 			if agent := w.agentAbove(s, true); agent != nil {
@@ -119,7 +119,6 @@ func (w *writer) add(e journal.Entry) { w.journal.Entries = append(w.journal.Ent
 func (w *writer) call(s *Span) {
 	p := w.place(s)
 	w.spawn(p)
-	w.journal.TraceIDs[p.task] = !p.isNamed
 	w.seq++
 	q, a := s.request(salt), s.reply(w.ms(s.EndNs))
 	c := &journal.Call{
