@@ -34,7 +34,7 @@ var workloadMixes = []string{
 	"mooncake.jsonl --rate 8 --seed 3",
 	"sessions.csv",
 	"sessions.csv --users 3 --duration 4s",
-	"under-way.csv --limit 12 --speedup 4",
+	"under-way.csv --limit 12",
 	"weka.jsonl --users 3 --duration 4s" + mixWekaPace,
 	"weka.jsonl --concurrency 2" + mixWekaPace,
 	"weka.jsonl --rate 2 --idle-cap 0.2s",
