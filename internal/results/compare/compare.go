@@ -106,7 +106,7 @@ func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
 	c.findTwins()
 	obstacle := c.pairRuns()
 	c.all = slices.Concat(c.sides[:]...)
-	c.IsTimedLoop = o.SameWorkload && !slices.ContainsFunc(c.all, func(r *run) bool { return !r.Timed() })
+	c.IsTimedLoop = (o.SameWorkload || c.repeatsAReplaysLoad()) && !slices.ContainsFunc(c.all, func(r *run) bool { return !r.Timed() })
 	c.excuseTimeLimit()
 	c.Base = describe(base, new)
 	c.New = describe(new, base)

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -144,6 +147,27 @@ func (c *comparison) work(r *run) ([]fact, error) {
 		count(kind, mine[kind])
 	}
 	return facts, err
+}
+
+// repeatsAReplaysLoad reports whether all runs store the same load, and at least one is a replay.
+func (c *comparison) repeatsAReplaysLoad() bool {
+	load := c.all[0].storedLoad()
+	hasOtherLoad := func(r *run) bool { return !reflect.DeepEqual(r.storedLoad(), load) }
+	return load != nil && slices.ContainsFunc(c.all, (*run).IsLive) && !slices.ContainsFunc(c.all, hasOtherLoad)
+}
+
+// storedLoad returns the settings that decide when the calls of a trace are sent. It returns nil if the run lacks
+// them, or if it executed its tools, which they do not say.
+func (r *run) storedLoad() any {
+	sections := r.Info.Config
+	if r.Info.Live != nil {
+		sections = r.Info.Live.Workload
+	}
+
+	if !gjson.GetBytes(sections, "arrival").Exists() || r.Live.Get("tools.run").Int() > 0 {
+		return nil
+	}
+	return gjson.GetBytes(sections, "{arrival,limits,seed}").Value()
 }
 
 // timedLoopWork returns the facts about a timed closed loop that do not depend on the server's speed.
