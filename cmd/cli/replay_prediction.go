@@ -83,13 +83,13 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 	if instances := plan.Pools[0].Instances; len(plan.Pools) > 1 {
 		remarks = append(remarks, "the target stands for the whole fleet, so it must be its gateway")
 	} else if instances > len(f.settings.Targets) {
-		remarks = append(remarks, fmt.Sprintf("the target stands for %d instances; for one: %s", instances, f.flagsForPart(1, instances)))
+		remarks = append(remarks, fmt.Sprintf("--target stands for %d instances; for one: %s", instances, f.flagsForPart(1, instances)))
 	}
 
 	difference := f.differenceFromInput()
 	switch {
 	case plan.StartsWarm(t):
-		remarks = append(remarks, "the prediction starts cold, like the servers, and so differs from simulate's")
+		remarks = append(remarks, "unlike simulate, the prediction starts cold, as the servers do")
 	case difference != "":
 		remarks = append(remarks, difference)
 	}

@@ -61,6 +61,25 @@ func TestAReplayFitsOneScreen(t *testing.T) {
 	}
 }
 
+func TestAPredictionOfUsersFitsOneScreenAndIsComparedLater(t *testing.T) {
+	slow.Skip(t)
+	t.Parallel()
+	dir := t.TempDir()
+	expect.NoError(t, writeStarter(dir, true))
+	server := startServeWith(t, "--model", "llama-3.1-8b")
+	work := "examples/agents.jsonl --users 9 --duration 3s --slo ttft<=1h,tpot<=1h --gpu h100 --model llama-3.1-8b --instances 3"
+
+	replayed := terminalOutput(t, dir, "replay "+work+" --max-lag 1h --out measured --target "+server)
+	expectHeight(t, replayed, 32)
+
+	terminalOutput(t, dir, "simulate "+work+" --out same")
+	terminalOutput(t, dir, "simulate "+work+" --tools none --out other")
+	for base, isSameWork := range map[string]bool{"measured/prediction": true, "same": true, "other": false} {
+		compared := terminalOutput(t, dir, "compare "+base+" measured")
+		expect.Equal(t, base+" did the same work", strings.Contains(compared, "the same load for the same time"), isSameWork)
+	}
+}
+
 func TestAWrongPredictionOfATimedLoopIsOfTheSameWork(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 )
 
 // runFlags describe a simulation. The commands simulate, sweep and recommend share them, and replay
-// has those of the workload.
+// has those of the workload and the fleet.
 type runFlags struct {
 	trace      []string
 	out        string // each command adds the flag, and says what goes there
@@ -31,14 +31,20 @@ type runFlags struct {
 func (f *runFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
-	flags.StringVar(&f.unroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
-	complete(cmd, "on-unroutable", oneOf("refuse", "reject"))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
-	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
+	f.addFleetForTrace(cmd)
 	f.keys.addSystem(cmd)
 	f.addWorkload(cmd)
 	f.failOn.add(cmd)
+}
+
+// addFleetForTrace adds the flags of a simulated fleet that refer to the trace.
+func (f *runFlags) addFleetForTrace(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.unroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
+	complete(cmd, "on-unroutable", oneOf("refuse", "reject"))
+	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 }
 
 // addWorkload adds the flags that say what is sent, in a simulation or to real servers.
