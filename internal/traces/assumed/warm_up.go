@@ -49,7 +49,7 @@ func (t *Traffic) CheckWarmUp(asked *workload.Settings, s *metrics.Summary) {
 
 	warmUpS := *load.WarmUpS
 	neededS := t.WarmUpS(asked)
-	if middleS := warmUpS + *load.WindowS/2; middleS >= neededS {
+	if middleS := warmUpS + float64(*load.WindowS/2); middleS >= neededS {
 		return
 	}
 
