@@ -92,6 +92,17 @@ async function namesNoFlag() {
   assert.doesNotMatch(words.join('\n'), /\s--[a-z]|reprise fit|link_gbps|other trial|\bcards?\b|\b(engine|latency|trace|cluster|arrival|metrics)\.[a-z]/)
 }
 
+/** Returns a handle to the texts that the page shows from now on. Polling would miss one that is soon replaced. */
+const recordShownTexts = () => page.evaluateHandle(() => {
+  const texts = []
+  const observer = new MutationObserver(mutations => {
+    const addedNodes = mutations.flatMap(mutation => [...mutation.addedNodes])
+    texts.push(...addedNodes.map(node => node.textContent))
+  })
+  observer.observe(document.body, { childList: true, subtree: true })
+  return texts
+})
+
 /** Searches, and returns the price of the answer. */
 async function search() {
   await idle()
@@ -264,9 +275,10 @@ await step('the cheapest fleet may have a GPU type of no setup', async () => {
 await step('the cheapest fleet, its report, and its card', async () => {
   await visit('a.tp=1')
   await idle()
+  const shownTexts = await recordShownTexts()
   await button('Find the cheapest fleet').click()
-  await page.getByText(/^[1-9]\d* simulations/).waitFor()
   await button('Use this fleet').click()
+  assert.match((await shownTexts.jsonValue()).join('\n'), /^[1-9]\d* simulations? for setup A/m)
   await idle()
   const [, price, capacity] = (await page.innerText('#fleet')).match(/(\$[\d.]+) an hour.*It can take ([\d.]+)/s)
   await says('#result-b', new RegExp(`Meets the SLO.*Capacity\\s${capacity}\\s.*\\${price}`, 's'))
