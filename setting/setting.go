@@ -4,7 +4,8 @@ package setting
 
 import (
 	"errors"
-	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Error describes one invalid setting.
@@ -13,22 +14,31 @@ type Error struct {
 	Value any    // the actual value
 	Want  string // describes the valid values; "" if Cause does, as for a fault inside a file
 	Cause error  // the underlying error, or nil
+
+	// Wording is the message of an error of another kind than an invalid value, or of one with a remedy. It may be nil.
+	Wording *usererr.Error
 }
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-func (e *Error) Error() string {
-	if e.Want == "" && e.Cause != nil {
-		return fmt.Sprintf("%s: %v", e.Field, e.Cause)
+func (e *Error) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedies.
+func (e *Error) Message() *usererr.Error {
+	switch {
+	case e.Wording != nil:
+		return e.Wording.ForSetting(e.Field)
+	case e.Want == "" && e.Cause != nil:
+		return usererr.New("%s: %w", usererr.This, e.Cause).ForSetting(e.Field)
 	}
-	return fmt.Sprintf("%s: %v: want %s", e.Field, e.Value, e.Want)
+	return usererr.Invalid(usererr.This, e.Value, e.Want).ForSetting(e.Field)
 }
 
 // Problems collects validation errors.
 type Problems struct{ errs []error }
 
-// Check records a problem unless ok.
+// Check records an invalid value unless ok. Its message is "FIELD must be WANT, but is VALUE."
 func (p *Problems) Check(ok bool, field string, value any, want string) {
 	if !ok {
 		p.errs = append(p.errs, &Error{Field: field, Value: value, Want: want})

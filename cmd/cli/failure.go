@@ -25,6 +25,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -141,6 +142,11 @@ func problemsOf(err error) (list []study.Problem) {
 			return []study.Problem{{Flag: flag, Text: e.Error()}}
 		}
 		return []study.Problem{{Key: e.Field, Text: e.Error()}}
+	case *usererr.Error:
+		if e.Flag() == "" && e.Advice().Text == "" {
+			return problemsOf(e.Unwrap())
+		}
+		return []study.Problem{{Key: e.Advice().Key, Flag: e.Flag(), Text: e.Error(), Advice: e.Advice()}}
 	case *advice.Error:
 		return []study.Problem{{Key: e.Advice.Key, Text: e.Message, Advice: e.Advice}}
 	case *invalid.Argument:

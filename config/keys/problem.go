@@ -1,12 +1,12 @@
 package keys
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Problem is one error in a configuration.
@@ -17,14 +17,22 @@ type Problem struct {
 	More string // optional lines of help, such as the valid keys
 
 	cause error
-	flag  string // to ask for in place of a key that is not set
+	// message is the whole message, including its place. Without one, At, Key and Text are joined.
+	message *usererr.Error
 }
 
 // Unwrap returns the cause of the setting's error, or nil.
 func (p *Problem) Unwrap() error { return p.cause }
 
+// Message returns the problem as a statement and its remedies, or nil if it has only a text.
+func (p *Problem) Message() *usererr.Error { return p.message }
+
 func (p *Problem) Error() string {
-	at, key := cmp.Or(p.flag, p.At), bracketed(p.Key)
+	if p.message != nil {
+		return p.message.Error()
+	}
+
+	at, key := p.At, bracketed(p.Key)
 	if tunable.StandsFor(at, p.Key) {
 		key = ""
 	}

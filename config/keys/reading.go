@@ -2,7 +2,6 @@ package keys
 
 import (
 	"fmt"
-	"math"
 	"reflect"
 	"slices"
 	"strconv"
@@ -219,41 +218,6 @@ func (r *Reading) Check(err error) {
 // related reports whether two keys are equal or one contains the other.
 func related(a, b string) bool {
 	return Within(a, b) || Within(b, a)
-}
-
-// Locate turns a setting error into a problem located where the value was set. A section that was
-// not set as a whole is located at its first key.
-func (r *Reading) Locate(e *setting.Error) *Problem {
-	o, ok := r.Written(e.Field)
-	if !ok {
-		o, _ = r.Origin(e.Field)
-	}
-	text := fmt.Sprintf("%v: want %s", plain(e.Value), e.Want)
-	if e.Want == "" && e.Cause != nil {
-		text = e.Cause.Error()
-	}
-	p := &Problem{At: o.At, Key: e.Field, Text: text, cause: e.Cause}
-	section, _, _ := strings.Cut(e.Field, ".")
-	beside, _ := r.Written(section)
-	usesKeys := beside.Kind == File || beside.Kind == Argument
-	if !ok && !usesKeys && slices.Contains(askedByFlag, e.Field) {
-		p.flag = tunable.FlagNamedAfter(e.Field)
-	}
-	return p
-}
-
-// askedByFlag are the keys that one flag can make necessary, and another flag sets.
-var askedByFlag = []string{"trace.input", "trace.output", "trace.image_size", "trace.tokenizer", "arrival.rate"}
-
-// plain formats a value for a message: integers get no exponent, and empty values become visible.
-func plain(v any) any {
-	if v == "" {
-		return `""`
-	}
-	if f, ok := v.(float64); ok && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
-		return strconv.FormatFloat(f, 'f', -1, 64)
-	}
-	return v
 }
 
 // below returns the origin of a section's alphabetically first key.

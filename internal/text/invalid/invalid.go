@@ -5,8 +5,20 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
+
+// Setting returns the error of a setting with a message, in which [usererr.This] stands for the field.
+func Setting(field string, value any, message *usererr.Error) *setting.Error {
+	return &setting.Error{
+		Field:   field,
+		Value:   value,
+		Want:    message.Expectation(),
+		Cause:   message.Unwrap(),
+		Wording: message.ForSetting(field),
+	}
+}
 
 // Name is the error for a name that a catalogue lacks.
 type Name struct {

@@ -1,0 +1,127 @@
+package usererr
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+)
+
+// Each kind has a subject. It is a string such as "--rate" or "the column ttft_ms", a [Key], a [Sibling], or [Words].
+
+// Missing says "no SUBJECT was given".
+func Missing(subject any) *Error {
+	return New("no %v was given", subject).asKind(subject, "a value")
+}
+
+// Needs says "SUBJECT needs OTHER".
+func Needs(subject, other any) *Error {
+	return New("%v needs %v", subject, other).asKind(subject, "%v as well", other)
+}
+
+// Conflict says "SUBJECT cannot be used with OTHER".
+func Conflict(subject, other any) *Error {
+	return New("%v cannot be used with %v", subject, other).asKind(subject, "no value together with %v", other)
+}
+
+// Invalid says "SUBJECT must be VALID, but is VALUE". A value of text is quoted.
+func Invalid(subject, value, valid any) *Error {
+	return New("%v must be %v, but is %v", subject, valid, quotedValue(value)).asKind(subject, "%v", valid)
+}
+
+// A remedy lists up to maxListedNames in full, and otherwise the numNearestNames nearest.
+const (
+	maxListedNames  = 9
+	numNearestNames = 4
+)
+
+// Unknown says `SUBJECT: unknown NOUN "NAME"`, asks whether a similar name was meant, and lists the known names or
+// the nearest of them. The subject may be "".
+func Unknown(subject any, noun, name string, knownNames []string) *Error {
+	statement := fmt.Sprintf("unknown %s %q", noun, name)
+	lowerName := strings.ToLower(name)
+	if meant := spelling.Meant(lowerName, knownNames); meant != "" && meant != name {
+		statement += fmt.Sprintf(". Did you mean %s?", meant)
+	}
+
+	e := New("%s", statement)
+	if subject != "" {
+		e = New("%v: %s", subject, statement)
+	}
+
+	switch {
+	case len(knownNames) == 0:
+		return e.asKind(subject, "a known %s", noun)
+	case len(knownNames) <= maxListedNames:
+		return e.asKind(subject, "%s", Or(knownNames)).Remedy("Use %s.", Or(knownNames))
+	}
+
+	nearest := Or(spelling.NearestByBeginning(lowerName, knownNames)[:numNearestNames])
+	e = e.asKind(subject, "a known %s, such as %s", noun, nearest)
+	return e.Remedy("Use one of the %d known names, such as %s.", len(knownNames), nearest)
+}
+
+// asKind records the flag at fault and what would have been right.
+func (e *Error) asKind(subject any, expectationFormat string, args ...any) *Error {
+	e.expectation = newPhrase(expectationFormat, args)
+	if text, _ := subject.(string); strings.HasPrefix(text, "--") {
+		e.flag = strings.TrimRight(strings.Fields(text)[0], ":,")
+	}
+	return e
+}
+
+// Because continues the statement with ", because REASON".
+func (e *Error) Because(format string, args ...any) *Error {
+	changed := *e
+	changed.statement = phrase{"%s, because %s", []any{e.statement, Words(format, args...)}}
+	return &changed
+}
+
+// Or lists alternatives: "a, b or c".
+func Or[T any](items []T) string { return enumerate(items, " or ") }
+
+// And lists items: "a, b and c".
+func And[T any](items []T) string { return enumerate(items, " and ") }
+
+func enumerate[T any](items []T, conjunction string) string {
+	var texts []string
+	for _, item := range items {
+		texts = append(texts, plainValue(item))
+	}
+
+	last := len(texts) - 1
+	if last < 1 {
+		return strings.Join(texts, "")
+	}
+	return strings.Join(texts[:last], ", ") + conjunction + texts[last]
+}
+
+// quotedValue is [plainValue] with quotes around a user's text, and words for a value that is empty or nil.
+func quotedValue(value any) string {
+	v := reflect.Indirect(reflect.ValueOf(value))
+	switch {
+	case !v.IsValid():
+		return "not set"
+	case v.Kind() != reflect.String:
+		return plainValue(value)
+	case v.String() == "":
+		return "empty"
+	}
+	return strconv.Quote(v.String())
+}
+
+// plainValue prints a value as a user would write it: whole numbers have no exponent.
+func plainValue(value any) string {
+	_, printsItself := value.(fmt.Stringer)
+	if v := reflect.Indirect(reflect.ValueOf(value)); v.IsValid() && !printsItself {
+		value = v.Interface()
+	}
+
+	if number, ok := value.(float64); ok && number == math.Trunc(number) && math.Abs(number) < 1<<53 {
+		return strconv.FormatFloat(number, 'f', -1, 64)
+	}
+	return fmt.Sprint(value)
+}

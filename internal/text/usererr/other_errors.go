@@ -1,0 +1,38 @@
+package usererr
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// wordedError is an error whose text is that of an [Error]. Its message may be nil.
+type wordedError interface {
+	error
+	Message() *Error
+}
+
+// Of returns any error but nil as a statement with remedies, and with err as its cause. A prefix that [fmt.Errorf]
+// has put before an [Error] becomes a part of the statement. Other errors have their whole text as their statement.
+func Of(err error) *Error {
+	if worded, ok := errors.AsType[wordedError](err); ok && worded.Message() != nil {
+		message := worded.Message()
+		if prefix, isLast := strings.CutSuffix(err.Error(), message.Error()); isLast {
+			return &Error{statement: phrase{"%s%s", []any{prefix, message}}, flag: message.flag, cause: err}
+		}
+	}
+	return &Error{statement: fixedPhrase(err.Error()), cause: err}
+}
+
+// List returns the text of several errors, indented below a heading, and counts those that are left out.
+func List[E error](heading string, errs []E, numOmitted int) string {
+	lines := []string{heading + ":"}
+	for _, err := range errs {
+		lines = append(lines, strings.Split(err.Error(), "\n")...)
+	}
+
+	if numOmitted > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", numOmitted))
+	}
+	return strings.Join(lines, newIndentedLine)
+}

@@ -1,0 +1,95 @@
+package usererr
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// phrase is a format with its arguments. It is printed late, when the names of its settings are known.
+type phrase struct {
+	format string
+	args   []any
+}
+
+// A statement tells where the other settings were given. A remedy does not repeat that.
+const (
+	withPlaces    = true
+	withoutPlaces = false
+)
+
+// wrapVerbs turns the verb of fmt.Errorf into one that fmt.Sprintf knows.
+var wrapVerbs = strings.NewReplacer("%%", "%%", "%w", "%v")
+
+// newPhrase prints a format at once if it can, because a reader may reuse the buffers of the arguments.
+func newPhrase(format string, args []any) phrase {
+	p := phrase{wrapVerbs.Replace(format), slices.Clone(args)}
+	awaitsNames := false
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case reference, Assignment, phrase:
+			awaitsNames = true
+		case error:
+			p.args[i] = Of(arg)
+			awaitsNames = true
+		case []byte:
+			p.args[i] = slices.Clone(arg)
+		}
+	}
+
+	if awaitsNames {
+		return p
+	}
+	return fixedPhrase(p.render(scope{}, withoutPlaces))
+}
+
+func fixedPhrase(text string) phrase { return phrase{"%s", []any{text}} }
+
+func (p phrase) render(s scope, showsPlaces bool) string {
+	args := slices.Clone(p.args)
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case reference:
+			name := s.name(arg)
+			args[i] = name.Text
+			if showsPlaces && name.Place != "" && arg.path(s) != s.field {
+				args[i] = fmt.Sprintf("%s (%s)", name.Text, name.Place)
+			}
+		case Assignment:
+			args[i] = s.name(arg.setting).Setter + plainValue(arg.value)
+		case phrase:
+			args[i] = arg.render(s, showsPlaces)
+		case *Error:
+			args[i] = arg.within(s).Statement()
+		}
+	}
+	return fmt.Sprintf(p.format, args...)
+}
+
+// quotedErrors returns the errors among the arguments.
+func (p phrase) quotedErrors(s scope) (quoted []*Error) {
+	for _, arg := range p.args {
+		switch arg := arg.(type) {
+		case *Error:
+			quoted = append(quoted, arg.within(s))
+		case phrase:
+			quoted = append(quoted, arg.quotedErrors(s)...)
+		}
+	}
+	return quoted
+}
+
+// String gives the settings their paths as names.
+func (p phrase) String() string { return p.render(scope{}, withoutPlaces) }
+
+// String gives the setting its path as its name.
+func (a Assignment) String() string { return phrase{"%s", []any{a}}.String() }
+
+// Words returns a part of a message that may mention settings, such as the subject of a kind. As the value of
+// [Invalid], it is a description that gets no quotes: "a list", for example.
+func Words(format string, args ...any) fmt.Stringer {
+	if false {
+		_ = fmt.Sprintf(format, args...) // lets go vet check the format
+	}
+	return newPhrase(format, args)
+}

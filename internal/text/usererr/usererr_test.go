@@ -1,0 +1,104 @@
+package usererr
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+)
+
+func TestEachKindHasItsSentence(t *testing.T) {
+	engines := []string{"vllm", "sglang", "trtllm"}
+	gpus := strings.Fields("h100-sxm h200-sxm h800-sxm h100-nvl l4 l40s t4 mi300x rtx-4090 rtx-5090")
+
+	for _, c := range []struct {
+		err         *Error
+		text        string
+		flag        string
+		expectation string
+	}{
+		{Missing("traffic"), "no traffic was given.", "", "a value"},
+		{Needs("--attain", "an SLO").Remedy("Add --slo."), "--attain needs an SLO.\n  Add --slo.", "--attain", "an SLO as well"},
+		{
+			Conflict("--rate 3", "--users").Because("both set the load"),
+			"--rate 3 cannot be used with --users, because both set the load.", "--rate", "no value together with --users",
+		},
+		{Invalid("--tp", 0, "at least 1"), "--tp must be at least 1, but is 0.", "--tp", "at least 1"},
+		{
+			Unknown("--engine", "engine", "SGLan", engines),
+			"--engine: unknown engine \"SGLan\". Did you mean sglang?\n  Use vllm, sglang or trtllm.", "--engine", "vllm, sglang or trtllm",
+		},
+		{
+			Unknown("", "GPU", "h900", gpus),
+			"unknown GPU \"h900\".\n  Use one of the 10 known names, such as h100-nvl, h100-sxm, h200-sxm or h800-sxm.",
+			"", "a known GPU, such as h100-nvl, h100-sxm, h200-sxm or h800-sxm",
+		},
+		{New("it holds a run").At("a").OfFlag("--out").Remedy("Move it."), "a: it holds a run.\n  Move it.", "--out", "Move it."},
+	} {
+		expect.Equal(t, "text", c.err.Error(), c.text)
+		expect.Equal(t, c.text, c.err.Flag(), c.flag)
+		expect.Equal(t, c.text, c.err.Expectation(), c.expectation)
+	}
+}
+
+func TestAValueIsShownAsAUserWouldWriteIt(t *testing.T) {
+	for text, value := range map[string]any{
+		"20000000":  2e7,
+		"0.5":       new(0.5),
+		`"100%s\n"`: "100%s\n",
+		"empty":     "",
+		"not set":   (*int)(nil),
+		"2s":        2 * time.Second,
+		"a list":    Words("a list"),
+	} {
+		expect.Equal(t, text, Invalid("x", value, "100 %").Statement(), "x must be 100 %, but is "+text)
+	}
+}
+
+func TestTheFrontEndNamesTheSettings(t *testing.T) {
+	names := map[string]Name{
+		"cluster.size":    {Text: "--instances", Place: "not shown", Setter: "--instances "},
+		"cluster.buckets": {Text: "cluster.buckets", Place: "b.yaml:2:3"},
+	}
+	err := Conflict(This, Sibling("buckets")).Remedy("Remove %s, or use %s.", Sibling("buckets"), This.To(1)).ForSetting("size")
+	named := err.ForSetting("cluster.size").Named(func(key string) Name { return names[key] })
+
+	expect.Equal(t, "unnamed", err.OneLine(), "size cannot be used with buckets. Remove buckets, or use size=1.")
+	expect.Equal(t, "statement", named.Statement(), "--instances cannot be used with cluster.buckets (b.yaml:2:3)")
+	expect.Equal(t, "remedies", named.Remedies(), []string{"Remove cluster.buckets, or use --instances 1."})
+}
+
+func TestAQuotedErrorKeepsItsRemediesAndItsCause(t *testing.T) {
+	inner := New("%s cannot be read: %w", This, fs.ErrPermission).Advise("trace.path", "Name another file.")
+	outer := New("%w (in the base)", fmt.Errorf("a.yaml: %w", inner)).Remedy("Or stop.").ForSetting("path")
+
+	expect.Equal(t, "text", outer.Error(), "a.yaml: path cannot be read: permission denied (in the base).\n  Name another file.\n  Or stop.")
+	expect.Equal(t, "advice", outer.Advice(), advice.Advice{Key: "trace.path", Text: "Name another file."})
+	expect.Equal(t, "cause", errors.Is(outer, fs.ErrPermission), true)
+	expect.Equal(t, "sentinel", errors.Is(Of(inner).Remedy("Or stop."), inner), true)
+}
+
+func TestJoinedErrorsLoseNoText(t *testing.T) {
+	joined := errors.Join(Missing("a").Remedy("Add a."), Missing("b"))
+
+	expect.Equal(t, "text", Of(joined).Error(), joined.Error())
+}
+
+func TestAMessageOutlivesTheBufferOfAnArgument(t *testing.T) {
+	line := []byte("old")
+	err := New("%s has %s", Key("a"), line)
+	copy(line, "new")
+
+	expect.Equal(t, "statement", err.Statement(), "a has old")
+}
+
+func TestAListIndentsRemediesBelowTheirStatements(t *testing.T) {
+	text := List("5 problems", []*Error{Missing("a").Remedy("Add a."), Missing("b")}, 3)
+
+	expect.Equal(t, "list", text, "5 problems:\n  no a was given.\n    Add a.\n  no b was given.\n  and 3 more")
+}
