@@ -12,6 +12,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Header describes a table's columns and the way its cells are written.
@@ -174,7 +176,34 @@ func (h *Header) Column(names ...string) int {
 }
 
 // Mismatch describes a malformed row.
-type Mismatch struct{ Found, Want string }
+type Mismatch struct {
+	Found, Want string // for the fields of exported errors
+	Message     *usererr.Error
+}
+
+// strayQuote describes a row with a quote that neither opens nor closes a cell.
+func strayQuote() *Mismatch {
+	return &Mismatch{
+		Found: "a quote that does not close its cell",
+		Want:  `"text", with quotes inside it doubled`,
+		Message: usererr.New("the row has a quote that does not enclose a whole cell").
+			Remedy(`Put quotes around the whole cell, and double those inside it: "a ""quoted"" word"`),
+	}
+}
+
+// wrongCellCount describes a row that is longer or shorter than the header.
+func wrongCellCount(numCells, numColumns int) *Mismatch {
+	message := usererr.New("the row has %s, but the header has %d", human.Plural(numCells, "cell"), numColumns)
+	if numCells > numColumns {
+		message = message.Remedy("Put quotes around a cell that contains the separator, or remove the extra cells.")
+	}
+
+	return &Mismatch{
+		Found:   strconv.Itoa(numCells) + " cells",
+		Want:    strconv.Itoa(numColumns) + ", as the header has",
+		Message: message,
+	}
+}
 
 // Cells splits a record below the header into dst, one cell for each column. It
 // returns no cells for an empty row, a comment, a code fence or a repeated header.
@@ -193,9 +222,9 @@ func (h *Header) Cells(record []byte, dst []string) ([]string, *Mismatch) {
 	case bytes.HasPrefix(record, []byte("#")) || textfile.IsFence(record) || decoration.Match(record):
 		return cells[:0], nil
 	case !closed:
-		return cells[:0], &Mismatch{"a quote that does not close its cell", `"text", with quotes inside it doubled`}
+		return cells[:0], strayQuote()
 	}
-	return cells[:0], &Mismatch{strconv.Itoa(len(cells)) + " cells", strconv.Itoa(n) + ", as the header has"}
+	return cells[:0], wrongCellCount(len(cells), n)
 }
 
 // isComment reports whether a record is a remark or a row that was commented out. A full

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Resaved streams a CSV file that Reprise wrote and that a spreadsheet may have saved
@@ -37,13 +38,13 @@ func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) 
 	text := bufio.NewReaderSize(r, textfile.HeadSize)
 	head, _ := text.Peek(textfile.HeadSize) // a read error comes back with the next Read
 	if len(head) == 0 {
-		return nil, fmt.Errorf("%s: empty: want a line of column names", file)
+		return nil, usererr.New("the file is empty, but must begin with a line of column names").At(file)
 	}
 	h := FindHeader(head, func(key string) bool {
 		return slices.ContainsFunc(columns, func(column string) bool { return Key(column) == key })
 	})
 	if h == nil {
-		return nil, fmt.Errorf("%s:1: column %s is missing", file, columns[0])
+		return nil, MissingColumn(columns[0]).At(place(file, 1))
 	}
 	var header string
 	for range h.LastLine {
@@ -64,7 +65,7 @@ func (t *Resaved) Next() ([]string, error) {
 	for n := len(t.Names); ; {
 		cells, err := t.records.Read()
 		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, fmt.Errorf(`%s:%d: a stray ": want quotes around whole cells`, t.file, t.LastLine+t.plainLines+bad.StartLine)
+			return nil, strayQuote().Message.At(place(t.file, t.LastLine+t.plainLines+bad.StartLine))
 		}
 		switch {
 		case err == io.EOF:
@@ -78,7 +79,7 @@ func (t *Resaved) Next() ([]string, error) {
 			t.csvLines = line + strings.Count(cells[n-1], "\n")
 			return cells[:n], nil
 		case !strings.HasPrefix(cells[0], "#") && !textfile.IsFence([]byte(cells[0])):
-			return nil, fmt.Errorf("%s:%d: %d cells: want %d, as in the header", t.file, t.LineOf(0), len(cells), n)
+			return nil, wrongCellCount(len(cells), n).Message.At(place(t.file, t.LineOf(0)))
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Table is a CSV file held in memory.
@@ -53,7 +54,8 @@ func Read(file string, r io.Reader) (*Table, error) {
 	}
 	h := FindHeader(text, nil)
 	if h == nil {
-		return nil, fmt.Errorf("%s: want a header and rows", file)
+		return nil, usererr.New("the file holds no table").At(file).
+			Remedy("Write the column names in the first line, and the rows below it.")
 	}
 	t := &Table{file: file, layout: h, columns: map[string]int{}, absent: map[string]bool{}, wrong: cell{row: -1}}
 	if err := t.nameColumns(); err != nil {
@@ -65,7 +67,7 @@ func Read(file string, r io.Reader) (*Table, error) {
 		}
 		row, bad := h.Cells(record, make([]string, 0, len(h.Names)))
 		if bad != nil {
-			return nil, fmt.Errorf("%s:%d: %s: want %s", file, line, bad.Found, bad.Want)
+			return nil, bad.Message.At(place(file, line))
 		}
 		if len(row) > 0 {
 			t.rows, t.lines = append(t.rows, row), append(t.lines, line)
@@ -86,7 +88,7 @@ func (t *Table) nameColumns() error {
 			continue
 		}
 		if _, twice := t.columns[name]; twice {
-			return fmt.Errorf("%s: column %q appears twice", t.file, name)
+			return usererr.New("the column %q appears twice", name).At(t.file).Remedy("Remove or rename one of them.")
 		}
 		t.columns[name], t.header = i, append(t.header, name)
 	}
@@ -153,7 +155,9 @@ func (r *Row) Line() int { return r.t.lines[r.i] }
 func (r *Row) Text(column string) string {
 	i := r.t.index(column)
 	if i < 0 {
-		r.Fail(column, "no such column", "it beside "+strings.Join(r.t.ShownHeader(), ", "))
+		if !r.t.absent[column] {
+			r.Refuse(column, MissingColumn(column).Remedy("Add it beside %s.", usererr.And(r.t.ShownHeader())))
+		}
 		r.t.absent[column] = true
 		return ""
 	}
@@ -176,9 +180,12 @@ func (r *Row) Number(column string) float64 {
 	case !ok:
 		r.Fail(column, strconv.Quote(text), "a finite number")
 	case h.Ambiguous(text, r.t.index(column)) && (h.Separator == ';') == strings.Contains(text, "."):
-		r.Fail(column, text, "an unambiguous number: remove the thousands separator, or add a decimal place")
+		r.Refuse(column, usererr.New("%s is %s, whose separator may mark either thousands or decimals", column, text).
+			Remedy("Remove the thousands separator, or add a decimal place."))
 	case h.Units != nil && otherTimeUnit(h.Units[r.t.index(column)], column):
-		r.Fail(column, text+" "+h.Units[r.t.index(column)], "the unit in the column's name")
+		unit := h.Units[r.t.index(column)]
+		r.Refuse(column, usererr.New("%s is %s %s, but the column's name does not state that unit", column, text, unit).
+			Remedy("Convert the values to the unit in the column's name."))
 	default:
 		return v
 	}
@@ -224,19 +231,35 @@ func (r *Row) Flag(column string) bool {
 		return true
 	case "no", "false", "0", "":
 	default:
-		r.Fail(column, strconv.Quote(r.Word(column)), "yes or nothing")
+		r.Fail(column, strconv.Quote(r.Word(column)), "yes, no or empty")
 	}
 	return false
 }
 
-// Fail records an error, once per cell or missing column.
-func (r *Row) Fail(column, found, want string) {
+// Fail records an invalid value: "COLUMN must be VALID, but is FOUND". The caller quotes text.
+func (r *Row) Fail(column, found, valid string) {
+	if found == "" || found == `""` {
+		found = "empty"
+	}
+	r.Refuse(column, usererr.Invalid(column, usererr.Words("%s", found), valid))
+}
+
+// Refuse records an error of any kind, once per cell or missing column. [usererr.This] stands for the column.
+func (r *Row) Refuse(column string, message *usererr.Error) {
 	at := cell{r.i, column}
 	if r.t.wrong == at || r.t.absent[column] {
 		return
 	}
 	r.t.wrong = at
 	if len(r.t.errs) < maxErrors {
-		r.t.errs = append(r.t.errs, fmt.Errorf("%s:%d: %s: %s: want %s", r.t.file, r.Line(), column, found, want))
+		r.t.errs = append(r.t.errs, message.ForSetting(column).At(place(r.t.file, r.Line())))
 	}
 }
+
+// MissingColumn is the error for a header that lacks a column.
+func MissingColumn(column string) *usererr.Error {
+	return usererr.New("the column %s is missing", column)
+}
+
+// place returns FILE:LINE.
+func place(file string, line int) string { return file + ":" + strconv.Itoa(line) }
