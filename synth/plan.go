@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -87,24 +89,27 @@ const latestMs = (1 << 53) / 1000
 // check refuses a plan that a trace or the memory cannot hold.
 func (p *plan) check(s *Spec) error {
 	if p.releaseMs > latestMs {
-		return fmt.Errorf("arrival at %v ms: want at most %d", p.releaseMs, int64(latestMs))
+		return usererr.New("it would arrive at %v ms, after the limit of %d ms", p.releaseMs, int64(latestMs)).
+			Remedy("Raise the rate, or generate fewer tasks.")
 	}
 	if len(p.turns) > maxTurns {
-		return fmt.Errorf("turns: more than %d: want no more", maxTurns)
+		return usererr.New("it would have more than %s turns, which is the limit", human.Count(maxTurns)).
+			Remedy("Lower the number of turns.")
 	}
 	added := int64(s.SystemPrefixTokens)
 	for i, t := range p.turns {
 		added += int64(t.input) + int64(s.imageTokens())
 		if t.thinkMs > latestMs {
-			return fmt.Errorf("turn %d, think time: %v ms: want at most %d", i, t.thinkMs, int64(latestMs))
+			return usererr.Invalid(fmt.Sprintf("the think time of turn %d", i), t.thinkMs, fmt.Sprintf("at most %d ms", int64(latestMs)))
 		}
 		if all := t.prompt + int64(t.output); all > math.MaxInt32 {
-			return fmt.Errorf("turn %d, prompt and output: %d tokens: want at most %d", i, all, math.MaxInt32)
+			return usererr.Invalid(fmt.Sprintf("the prompt of turn %d with its output", i), all, "at most 2,147,483,647 tokens")
 		}
 	}
 	if ids := added / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
-		return fmt.Errorf("block_size: %d gives %d block ids for the %d tokens of system_prefix_tokens, input and turn_input over all turns: want at most %d in a task",
-			s.BlockSize, ids, added, tasks.MaxBlockIDs)
+		return usererr.New("its %d input tokens need %d block ids with a block_size of %d, but a task may have at most %s",
+			added, ids, s.BlockSize, human.Count(tasks.MaxBlockIDs)).
+			Remedy("Raise block_size, or lower system_prefix_tokens, input, turn_input or turns.")
 	}
 	return nil
 }

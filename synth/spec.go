@@ -5,6 +5,9 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -82,13 +85,15 @@ type policies struct {
 // policies checks a resolved spec and makes its policies.
 func (s Spec) policies() (policies, error) {
 	var p setting.Problems
-	p.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2147483647")
-	p.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlock, "block_size", s.BlockSize, fmt.Sprintf("from 1 to %d", maxBlock))
+	p.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
+	p.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlock, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlock))
 	s.checkPrefixes(&p)
 	p.Check(s.Images >= 0 && s.Images <= imagesize.MostImages, "images", s.Images, fmt.Sprintf("from 0 to %d", imagesize.MostImages))
 	hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MostTokens
 	p.Check(hasSize, "tokens_per_image", s.TokensPerImage, fmt.Sprintf("an image size from 1 to %d tokens", imagesize.MostTokens))
-	p.Check(s.Images > 0 || s.TokensPerImage == 0, "images", s.Images, "at least 1 with a size of images")
+	if s.Images <= 0 && s.TokensPerImage != 0 {
+		p.Add(neededBy("tokens_per_image", "images", s.Images, 1))
+	}
 
 	var made policies
 	var err error
@@ -114,8 +119,20 @@ func (s Spec) policies() (policies, error) {
 func (s Spec) checkPrefixes(p *setting.Problems) {
 	p.Check(s.SystemPrefixTokens >= 0 && s.SystemPrefixTokens <= math.MaxInt32 && s.SystemPrefixTokens%max(s.BlockSize, 1) == 0,
 		"system_prefix_tokens", s.SystemPrefixTokens, fmt.Sprintf("a multiple of block_size %d, below 2^31", s.BlockSize))
-	p.Check(s.PrefixGroups >= 0 && s.PrefixGroups <= maxGroups, "prefix_groups", s.PrefixGroups, fmt.Sprintf("from 0 to %d", maxGroups))
+	p.Check(s.PrefixGroups >= 0 && s.PrefixGroups <= maxGroups, "prefix_groups", s.PrefixGroups, "from 0 to "+human.Count(maxGroups))
 	p.Check(s.SharedPrefixRatio >= 0 && s.SharedPrefixRatio <= 1, "shared_prefix_ratio", s.SharedPrefixRatio, "a number from 0 to 1")
-	p.Check(s.SharedPrefixRatio == 0 || s.PrefixGroups > 0, "prefix_groups", s.PrefixGroups, "at least 1 with a shared_prefix_ratio above 0")
-	p.Check(s.PrefixGroups == 0 || s.SharedPrefixRatio > 0, "shared_prefix_ratio", s.SharedPrefixRatio, "above 0 with prefix_groups: nothing would be shared")
+
+	if s.SharedPrefixRatio != 0 && s.PrefixGroups <= 0 {
+		p.Add(neededBy("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
+	}
+	if s.PrefixGroups != 0 && s.SharedPrefixRatio <= 0 {
+		p.Add(neededBy("prefix_groups", "shared_prefix_ratio", s.SharedPrefixRatio, 0.5))
+	}
+}
+
+// neededBy returns the error for a field that must be above 0 because another is set.
+func neededBy(other usererr.Sibling, field string, value, example any) error {
+	message := usererr.Needs(other, usererr.Words("%s above 0", usererr.This)).
+		Remedy("Add %s, for example, or remove %s.", usererr.This.To(example), other)
+	return invalid.Setting(field, value, message)
 }

@@ -112,12 +112,12 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 
 func TestImpossibleTrafficIsRefused(t *testing.T) {
 	for want, traffic := range map[string]Traffic{
-		"cached: 60: want a share":              {Input: 100, Output: 1, Cached: 60},
-		"cached: 0.1: want at least 50%":        {Input: 100, Output: 1, Cached: 0.1, SystemPrompt: 50},
-		"shared_prefix: 100: want fewer":        {Input: 100, Output: 1, SystemPrompt: 100},
-		"input: 4000: want a mean that leaves":  {Input: 4000, Output: 200, Context: 4096},
-		"input: 3800: want a mean that lengths": {Input: 3800, Output: 1, Cached: 0.9, Spread: 1, Context: 4096},
-		"cached: 0.9: want a lower":             {Input: 20, Output: 1, Cached: 0.9, Spread: 1},
+		"cached must be a share from 0 to 0.99, or from 0% to 99%, but is 60.\n  For a percentage, write cached=60%": {Input: 100, Output: 1, Cached: 60},
+		"cached must be at least 50%":                    {Input: 100, Output: 1, Cached: 0.1, SystemPrompt: 50},
+		"shared_prefix must be less than the 100 tokens": {Input: 100, Output: 1, SystemPrompt: 100},
+		"input and output add up to 4,200 tokens":        {Input: 4000, Output: 200, Context: 4096},
+		"input cannot have a mean of 3800":               {Input: 3800, Output: 1, Cached: 0.9, Spread: 1, Context: 4096},
+		"cached of 90% cannot be reached":                {Input: 20, Output: 1, Cached: 0.9, Spread: 1},
 	} {
 		err := traffic.Validate()
 		if err == nil {

@@ -2,9 +2,10 @@ package assumed
 
 import (
 	"cmp"
-	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -38,10 +39,18 @@ func HasClients(a *workload.Settings) bool { return withoutPauses(a) && a.Rate =
 func checkJob(a *workload.Settings, limits workload.Limits) error {
 	var p setting.Problems
 	calls := *cmp.Or(limits.Requests, new(0))
-	p.Check(calls >= 1 && calls <= mostCalls, "arrival.process", a.Process,
-		fmt.Sprintf("the requests of the batch job as --limit, from 1 to %d, or else a steady load such as --rate", mostCalls))
+	limit := usererr.Key("limits.requests")
+	if calls < 1 || calls > mostCalls {
+		size := usererr.Words("the size of the batch job as %s, from 1 to %s requests", limit, human.Count(mostCalls))
+		needsSize := usererr.Needs(usererr.This.To(a.Process), size).
+			Remedy("Add a size such as %s, or give a steady load instead, such as %s.", limit.To(1000), usererr.Key("arrival.rate").To(2))
+		p.Add(invalid.Setting("arrival.process", a.Process, needsSize))
+	}
+
 	if a.Scale != nil {
-		p.Check(false, "arrival.scale", *a.Scale, "nothing for a batch job of assumed traffic: --limit gives its size")
+		conflict := usererr.Conflict(usererr.This, "a batch job without a trace").
+			Remedy("Remove it, and give the size of the job as %s.", limit)
+		p.Add(invalid.Setting("arrival.scale", *a.Scale, conflict))
 	}
 	return p.Err()
 }

@@ -2,7 +2,6 @@ package assumed
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -64,6 +64,21 @@ const usersWarmUpS = 300
 // mostCalls limits a run, whose calls are all drawn before it starts.
 const mostCalls = 5_000_000
 
+// checkRunSize refuses a rate whose run has too many requests, or lasts too long.
+func checkRunSize(rate, endS float64) *usererr.Error {
+	switch calls := rate * endS; {
+	case calls > mostCalls:
+		return usererr.New("%s gives %s requests (%.6g a second for %s), but at most %s can be generated",
+			usererr.This, human.Count(calls), rate, human.Duration(1000*endS), human.Count(mostCalls)).
+			Remedy("Shorten the run, or simulate a part of the traffic on the same part of the fleet, which gives the same answer.")
+	case endS*1000 > trace.MaxMs:
+		return usererr.New("with %s at %.6g a second, the run would last %s, but the limit is %s",
+			usererr.This, rate, human.Duration(1000*endS), human.Duration(trace.MaxMs)).
+			Remedy("Raise the rate, or shorten the run.")
+	}
+	return nil
+}
+
 // CheckLoad refuses arrival settings that do not say how much of the traffic there is.
 func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 	var p setting.Problems
@@ -72,9 +87,14 @@ func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 	case IsJob(a):
 		return checkJob(a, limits)
 	case process != nil && a.Rate == nil:
-		p.Check(false, "rate", "not set", "the requests per second of the assumed traffic")
+		needsRate := usererr.Needs("traffic with sampled arrivals", usererr.This).
+			Remedy("Add the requests per second, such as %s.", usererr.This.To(2))
+		p.Add(invalid.Setting("rate", "not set", needsRate))
 	case process == nil && a.Mode != workload.ModeConcurrency:
-		p.Check(false, "rate", "not set", "a load for the assumed traffic: --rate in requests per second, --users or --concurrency")
+		noLoad := usererr.Missing("load").
+			Remedy("Add the requests per second, the users or the parallel requests: %s, %s or %s.",
+				usererr.This.To(2), usererr.Sibling("users").To(50), usererr.Sibling("concurrency").To(16))
+		p.Add(invalid.Setting("rate", "not set", noLoad))
 	}
 	return invalid.In("arrival", p.Err())
 }
@@ -163,10 +183,8 @@ func fill(w *metrics.Window, conversationS, windowS float64) (endS float64) {
 func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
 	when := timing{pauses: !withoutPauses(a), untilMs: math.Inf(1)}
 	endS := t.fillAtRate(w, a, rate)
-	if calls := rate * endS; calls > mostCalls || endS*1000 > trace.MaxMs {
-		return nil, &setting.Error{Field: "arrival.rate", Value: *a.Rate, Want: fmt.Sprintf(
-			"a load of at most %d requests: %.6g a second for %s are %.0f; a part of the traffic on a part of the fleet gives the same answer",
-			mostCalls, rate, human.Duration(1000*endS), calls)}
+	if message := checkRunSize(rate, endS); message != nil {
+		return nil, invalid.Setting("arrival.rate", *a.Rate, message)
 	}
 	s, err := t.draw(t.enough(rate*endS), seed)
 	if err != nil {

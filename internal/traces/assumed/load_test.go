@@ -46,7 +46,7 @@ func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
 
 func TestARateIsRefusedBeyondFiveMillionCallsOrTheLongestTrace(t *testing.T) {
 	single := Traffic{Input: 100, Output: 1}
-	for rate, want := range map[float64]string{20_000: "20000 a second for 360 s are 7200000", 1e-9: "a load of at most"} {
+	for rate, want := range map[float64]string{20_000: "7,200,000 requests (20000 a second for 360 s)", 1e-9: "the run would last"} {
 		_, err := single.Load(loadOf(func(a *workload.Settings) { a.Rate = &rate }), &metrics.Window{}, 1, true)
 		expect.Says(t, rate, err, want)
 	}
@@ -101,7 +101,7 @@ func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
 	expect.Same(t, "no profile", chats().RampMs(a, &metrics.Window{}), 0)
 	a.Profile = &workload.Profile{DurationS: new(100.0)}
 	expect.Same(t, "tasks", chats().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
-	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "requests per second of the assumed")
+	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "needs arrival.rate")
 }
 
 func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {

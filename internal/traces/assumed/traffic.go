@@ -13,6 +13,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/workload"
@@ -78,29 +80,67 @@ func (t *Traffic) Prompt() float64 { return t.Input + float64(t.ImageTokens) }
 // Validate reports every invalid setting, by its key in the section trace.
 func (t *Traffic) Validate() error {
 	var p setting.Problems
-	tokens := fmt.Sprintf("a mean from 1 to %d tokens", mostTokens)
+	tokens := fmt.Sprintf("from 1 to %s tokens", human.Count(mostTokens))
 	p.Check(t.Input >= 1 && t.Input <= mostTokens, "input", t.Input, tokens)
 	p.Check(t.Output >= 1 && t.Output <= mostTokens, "output", t.Output, tokens)
-	p.Check(t.Cached >= 0 && t.Cached <= mostCached, "cached", t.Cached, "a share from 0 to 99%, such as 60% or 0.6")
+	p.Add(t.checkCachedShare())
 	p.Check(t.Spread >= 0 && t.Spread <= mostSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", mostSpread))
 	p.Check(t.PauseS >= 0 && t.PauseS <= mostPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", mostPauseS))
 	if p.Err() != nil {
 		return p.Err()
 	}
-	system := float64(t.SystemPrompt)
-	switch {
-	case t.Images > 0 && t.Prompt()+t.Output > float64(cmp.Or(t.Context, mostTokens)):
-		p.Check(false, "images", t.Images, fmt.Sprintf("fewer or smaller ones: their %d tokens, the input and the output exceed the context of %d", t.ImageTokens, cmp.Or(t.Context, mostTokens)))
-	case t.Images > 0 && system >= t.Input:
-		p.Check(false, "cached", t.Cached, fmt.Sprintf("less than %.0f%%, the share of the text: requests that share only a prefix have different images", math.Floor(100*t.Input/t.Prompt())))
-	case system >= t.Input:
-		p.Check(false, "shared_prefix", t.SystemPrompt, fmt.Sprintf("fewer tokens than the mean prompt, %v, which includes them", t.Input))
-	case system/t.Prompt() > t.Cached+shareTolerance:
-		p.Check(false, "cached", t.Cached, fmt.Sprintf("at least %.0f%%, the share of the shared prefix", math.Ceil(100*system/t.Prompt())))
-	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
-		p.Check(false, "input", t.Input, fmt.Sprintf("a mean that leaves room for the output in the context of %d tokens (engine.max_model_len, or else the model's)", t.Context))
+
+	return t.checkLengthsAgree()
+}
+
+// checkCachedShare refuses a share out of range, and recognizes a percentage without its sign.
+func (t *Traffic) checkCachedShare() error {
+	if t.Cached >= 0 && t.Cached <= mostCached {
+		return nil
 	}
-	return p.Err()
+
+	message := usererr.Invalid(usererr.This, t.Cached, "a share from 0 to 0.99, or from 0% to 99%")
+	if t.Cached > 1 && t.Cached <= 100*mostCached {
+		message = message.Remedy("For a percentage, write %s.", usererr.This.To(fmt.Sprintf("%v%%", t.Cached)))
+	}
+	return invalid.Setting("cached", t.Cached, message)
+}
+
+// checkLengthsAgree refuses lengths that contradict each other, the cached share or the context length.
+func (t *Traffic) checkLengthsAgree() error {
+	system := float64(t.SystemPrompt)
+	context := cmp.Or(t.Context, mostTokens)
+	cachedPercent := usererr.Words("%.4g%%", 100*t.Cached)
+
+	switch {
+	case t.Images > 0 && t.Prompt()+t.Output > float64(context):
+		tooLong := usererr.New("the %d tokens of %s, with the input and the output, exceed the context length of %d tokens",
+			t.ImageTokens, usererr.This.To(t.Images), context).
+			Remedy("Use fewer images, or a smaller %s.", usererr.Sibling("image_size"))
+		return invalid.Setting("images", t.Images, tooLong)
+
+	case t.Images > 0 && system >= t.Input:
+		valid := fmt.Sprintf("less than %.0f%%, the share of the text in a prompt", math.Floor(100*t.Input/t.Prompt()))
+		tooHigh := usererr.Invalid(usererr.This, cachedPercent, valid).
+			Remedy("Lower it, since requests that share only a prefix have different images.")
+		return invalid.Setting("cached", t.Cached, tooHigh)
+
+	case system >= t.Input:
+		valid := usererr.Words("less than the %.7g tokens of %s, which include it", t.Input, usererr.Sibling("input"))
+		return invalid.Setting("shared_prefix", t.SystemPrompt, usererr.Invalid(usererr.This, t.SystemPrompt, valid))
+
+	case system/t.Prompt() > t.Cached+shareTolerance:
+		valid := fmt.Sprintf("at least %.0f%%, the share of the shared prefix", math.Ceil(100*system/t.Prompt()))
+		return invalid.Setting("cached", t.Cached, usererr.Invalid(usererr.This, cachedPercent, valid))
+
+	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
+		tooLong := usererr.New("%s and %s add up to %s tokens (%s + %s), but the context length is %s",
+			usererr.This, usererr.Sibling("output"),
+			human.Count(t.Input+t.Output), human.Count(t.Input), human.Count(t.Output), human.Count(float64(t.Context))).
+			Remedy("Shorten them, or raise %s if the model allows a longer context.", usererr.Key("engine.max_model_len"))
+		return invalid.Setting("input", t.Input, tooLong)
+	}
+	return nil
 }
 
 // blockSize returns the tokens for which one id stands: few enough for the caches of short prompts.

@@ -77,7 +77,7 @@ func TestAConversationEndsAfterThreeTimesItsMeanTurnsOrSixWithFixedLengths(t *te
 }
 
 func TestAnswersMayMissTheirMeanByOnePercent(t *testing.T) {
-	for mean, want := range map[float64]string{10.05: "", 10.2: "output: 10.2"} { // a single answer is a whole number
+	for mean, want := range map[float64]string{10.05: "", 10.2: "output cannot have a mean of 10.2"} { // a single answer is a whole number
 		s := &sample{Traffic: &Traffic{Input: 1, Output: mean, Spread: 1}, calls: []call{{answer: 1}}}
 		expect.Says(t, mean, s.fitAnswers(), want)
 		s.Spread = 0

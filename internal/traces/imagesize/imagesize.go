@@ -12,7 +12,7 @@ import (
 type Size struct{ Tokens, Width, Height int }
 
 // Want describes the valid sizes.
-const Want = "pixels such as 1280x720, with sides from 16 to 16384 of which one is at most 200 times the other, or from 1 to 131072 tokens"
+const Want = "pixels such as 1280x720 (sides of 16 to 16,384, in a ratio of at most 200) or from 1 to 131,072 tokens"
 
 // Limits of a size. The processors of Qwen and GLM refuse longer shapes.
 const (

@@ -6,9 +6,9 @@ package moe
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/trace"
@@ -90,8 +90,14 @@ func (r *Recording) addCall(c *call) error {
 		r.stored, r.TopK = table.Layers, table.TopK
 		r.counts = [2][][]float64{make([][]float64, r.stored), make([][]float64, r.stored)}
 	}
-	if table.Layers != r.stored || table.TopK != r.TopK || r.stored*r.TopK == 0 {
-		return fmt.Errorf("node %s: experts of %d layers, top %d: want the same in all calls, and at least 1", c.ID, table.Layers, table.TopK)
+	if r.stored*r.TopK == 0 {
+		return usererr.New("the expert ids of call %s are empty: they have %d layers, top %d", c.ID, table.Layers, table.TopK).
+			Remedy("Record them again from a server with a mixture-of-experts model.")
+	}
+	if table.Layers != r.stored || table.TopK != r.TopK {
+		return usererr.New("the expert ids of call %s have %d layers, top %d, but earlier calls have %d layers, top %d",
+			c.ID, table.Layers, table.TopK, r.stored, r.TopK).
+			Remedy("Use a recording of a single model.")
 	}
 	for i := range table.Rows {
 		position, row := c.Details.Experts.From+int32(i), table.Row(i)
@@ -126,7 +132,7 @@ func padded(counts []float64, n int) []float64 {
 // the model. The copy shares the files of r.
 func (r Recording) For(model work.Mixture) (*Recording, error) {
 	if r.Layers != model.Layers || r.TopK != model.TopK || r.Experts > model.Experts {
-		return nil, fmt.Errorf("the recorded ids have %v, the model has %v", r.Mixture, model)
+		return nil, usererr.New("the recorded ids have %v, but the model has %v", r.Mixture, model)
 	}
 	r.Mixture = model
 	return &r, nil

@@ -3,9 +3,9 @@ package moe
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -40,7 +40,8 @@ func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
 	}
 	r.file, err = experts.Beside(recording.Report().Files)
 	if r.file == nil {
-		return nil, cmp.Or(err, errors.New("it has no expert ids: want a recording of a server that reports them"))
+		noIDs := usererr.New("the recording has no expert ids").Remedy("Use a recording of a server that reports them.")
+		return nil, cmp.Or[error](err, noIDs)
 	}
 	if err := r.check(t); err != nil {
 		return nil, errors.Join(err, r.file.Close())
@@ -61,7 +62,8 @@ func (r *Routes) check(t trace.Trace) error {
 		return nil
 	})
 	if err == nil && missing > 0 {
-		return fmt.Errorf("it has no experts for the tokens of %s (first: %s): want a recording of a whole replay of this trace with --tokens exact", human.Plural(missing, "call"), first)
+		return usererr.New("the recording has no experts for the tokens of %s (first: %s)", human.Plural(missing, "call"), first).
+			Remedy("Record a whole replay of this trace with --tokens exact, and use that recording.")
 	}
 	return err
 }

@@ -7,10 +7,14 @@ import (
 	"io"
 	"regexp"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
+
+// restoreFile is the remedy for a file that has changed since it was written.
+const restoreFile = "Restore the file as it was written, or read the metrics or the log again."
 
 const schema = "reprise.rebuilt"
 
@@ -58,19 +62,21 @@ func Read(r io.Reader) (*Traffic, error) {
 	h := header{Traffic: t}
 	d := json.NewDecoder(r)
 	if err := d.Decode(&h); err != nil || !h.isValid() {
-		return nil, fmt.Errorf("line 1: want the header of %s, version 1, as it was written", schema)
+		return nil, usererr.New("line 1 is not the header of %s, version 1", schema).Remedy(restoreFile)
 	}
 	var lastMs int64
 	for i := range h.Rows {
 		var row []int64
 		if err := d.Decode(&row); err != nil || !isRequest(row, lastMs) || i == 0 && row[0] != 0 {
-			return nil, fmt.Errorf("line %d: want request %d of %d as [ms, prompt, output, hits], in order of time from 0", i+2, i+1, h.Rows)
+			return nil, usererr.New("line %d must hold request %d of %d as [ms, prompt, output, hits], in order of time from 0",
+				i+2, i+1, h.Rows).
+				Remedy(restoreFile)
 		}
 		lastMs = row[0]
 		t.requests = append(t.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, fmt.Errorf("line %d: want the end of the file after its %d requests", h.Rows+2, h.Rows)
+		return nil, usererr.New("line %d follows the last of the file's %d requests", h.Rows+2, h.Rows).Remedy(restoreFile)
 	}
 	return t, nil
 }

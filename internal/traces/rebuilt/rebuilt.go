@@ -7,12 +7,11 @@ package rebuilt
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // The limits of what is rebuilt. All requests are held in memory.
@@ -25,9 +24,12 @@ const (
 )
 
 // ErrTooMany refuses more than [MaxRequests].
-var ErrTooMany = advice.Errorf("over %s requests: %s", human.Count(MaxRequests), advice.On("trace.period", "want a shorter --period, such as the busiest hours"))
+var ErrTooMany = usererr.New("the period has more than the %s requests that can be rebuilt", human.Count(MaxRequests)).
+	Advise("trace.period", "Choose a shorter --period, such as the busiest hours.")
 
-var errNoArrival = errors.New("no request has arrived: want a period with traffic")
+const chooseBusyPeriod = "Choose a period with traffic."
+
+var errNoArrival = usererr.New("no request has arrived in this period").Remedy(chooseBusyPeriod)
 
 // Span is a stretch of time, in Unix milliseconds.
 type Span struct{ FromMs, ToMs int64 }
@@ -88,9 +90,10 @@ func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
 	switch {
 	case all.Finished == 0:
-		return nil, errors.New("no request has finished: want a period with traffic")
+		return nil, usererr.New("no request has finished in this period").Remedy(chooseBusyPeriod)
 	case !within(Total(withGateway).Ms(), 0, maxSpanMs):
-		return nil, advice.Errorf("the samples span over %d days: %s", MaxDays, advice.On("trace.period", "want a shorter --period"))
+		return nil, usererr.New("the samples span over %d days, which is the limit", MaxDays).
+			Advise("trace.period", "Choose a shorter period, such as --period 7d.")
 	}
 	counts, total := arrivalCounts(servers)
 	if max(total, all.Finished) > MaxRequests {

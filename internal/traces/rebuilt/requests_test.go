@@ -105,7 +105,7 @@ func TestCountsOutsideTheLimitsAreRefused(t *testing.T) {
 	}{
 		{step: Step{Growth: 1}, want: "no request has finished"},
 		{step: Step{Span: Span{0, ninetyDaysMs + 1}, Finished: 1}, want: "over 90 days"},
-		{step: Step{Finished: 5_000_001, Growth: -5_000_001}, want: "over 5,000,000"},
+		{step: Step{Finished: 5_000_001, Growth: -5_000_001}, want: "more than the 5,000,000"},
 		{step: Step{Span: Span{0, ninetyDaysMs}, Finished: 5_000_000, Growth: -5_000_000}, want: "no request has arrived"},
 	} {
 		_, err := From([]Server{{Steps: []Step{c.step}}}, 0)

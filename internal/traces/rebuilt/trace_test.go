@@ -114,18 +114,18 @@ func TestEachFieldOfAFileIsChecked(t *testing.T) {
 	const valid = `{"version":1,"rows":2,"servers":2,"prefixes":32,"step_ms":1,"token_ms":60000,"waits_ms":[0]} [0,1,1,0] [0,9,8,9]`
 	for _, c := range []struct{ from, to, want string }{
 		{},
-		{from: `"version":1`, to: `"version":2`, want: "line 1:"},
-		{from: `"rows":2`, to: `"rows":0`, want: "line 1:"},
-		{from: `32`, to: `33`, want: "line 1:"},
-		{from: `"step_ms":1`, to: `"step_ms":0`, want: "line 1:"},
-		{from: `60000`, to: `60001`, want: "line 1:"},
-		{from: `[0]`, to: `[]`, want: "line 1:"},
-		{from: `[0,1,`, to: `[1,1,`, want: "line 2:"},
-		{from: `[0,1,`, to: `[0,0,`, want: "line 2:"},
-		{from: `[0,9,`, to: `[-1,9,`, want: "line 3:"},
-		{from: `8,9]`, to: `0,9]`, want: "line 3:"},
-		{from: `8,9]`, to: `8,10]`, want: "line 3:"},
-		{from: `8,9]`, to: `8]`, want: "line 3:"},
+		{from: `"version":1`, to: `"version":2`, want: "line 1 "},
+		{from: `"rows":2`, to: `"rows":0`, want: "line 1 "},
+		{from: `32`, to: `33`, want: "line 1 "},
+		{from: `"step_ms":1`, to: `"step_ms":0`, want: "line 1 "},
+		{from: `60000`, to: `60001`, want: "line 1 "},
+		{from: `[0]`, to: `[]`, want: "line 1 "},
+		{from: `[0,1,`, to: `[1,1,`, want: "line 2 "},
+		{from: `[0,1,`, to: `[0,0,`, want: "line 2 "},
+		{from: `[0,9,`, to: `[-1,9,`, want: "line 3 "},
+		{from: `8,9]`, to: `0,9]`, want: "line 3 "},
+		{from: `8,9]`, to: `8,10]`, want: "line 3 "},
+		{from: `8,9]`, to: `8]`, want: "line 3 "},
 	} {
 		_, err := Read(strings.NewReader(strings.Replace(valid, c.from, c.to, 1)))
 		expect.Says(t, c, err, c.want)

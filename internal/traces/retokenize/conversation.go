@@ -3,12 +3,12 @@ package retokenize
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/translate"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -42,21 +42,22 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 			into = &c.Messages
 		}
 		if json.Unmarshal(n.Details.Messages, into) != nil {
-			return nil, errors.New("messages: want a list, or an object as reprise record writes it")
+			return nil, usererr.New("messages is neither a list nor an object as reprise record writes it")
 		}
 	}
 	if err := c.extend(earlier[c.Extends]); err != nil {
 		return nil, err
 	}
 	if len(c.Messages) == 0 && c.Prompt == "" {
-		return nil, errors.New("the call has no messages: want a chat log, a trajectory or a recording without --redact")
+		return nil, usererr.New("the call has no messages").
+			Remedy("Use a trace with text: a chat log, a trajectory or a recording without --redact.")
 	}
 	if err := c.translate(systemFirst); err != nil || c.Previous == "" {
 		return c, err
 	}
 	from := earlier[c.Previous]
 	if from == nil || from.Reply == nil {
-		return nil, fmt.Errorf("messages.previous: %s: want an earlier call of the task with text", c.Previous)
+		return nil, usererr.Invalid("messages.previous", c.Previous, "an earlier call of the task with text")
 	}
 	own, held := instructions(c.chat), instructions(from.chat)
 	system := c.chat[:own]
@@ -86,9 +87,9 @@ func (c *conversation) extend(from *conversation) error {
 	case c.Extends == "":
 		return nil
 	case from == nil:
-		return fmt.Errorf("messages.extends: %s: want an earlier call of the task with text", c.Extends)
+		return usererr.Invalid("messages.extends", c.Extends, "an earlier call of the task with text")
 	case c.Keep < 0 || c.Keep > len(from.Messages):
-		return fmt.Errorf("messages.keep: %d: want 0 to %d, the messages of %s", c.Keep, len(from.Messages), c.Extends)
+		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to the %d messages of %s", len(from.Messages), c.Extends))
 	}
 	c.Messages = slices.Concat(from.Messages[:c.Keep], c.Messages)
 	c.fillings = from.fillings

@@ -8,7 +8,6 @@ package retokenize
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -44,7 +44,7 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 			return nil, err
 		}
 		if len(source) == 0 {
-			return nil, fmt.Errorf("%s: empty: want a Jinja chat template", template)
+			return nil, usererr.New("the template %s is empty", template).Remedy("Name a file that holds a Jinja chat template.")
 		}
 	}
 	if filepath.Base(dir) == "tokenizer.json" {
@@ -52,7 +52,8 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 	}
 	model, err := tokenize.OpenWithTemplate(dir, string(source))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: no tokenizer.json: want the folder of a downloaded Hugging Face model", dir)
+		return nil, usererr.New("there is no tokenizer.json in %s", dir).
+			Remedy("Name the local folder of a downloaded Hugging Face model.")
 	}
 	if err != nil {
 		return nil, err

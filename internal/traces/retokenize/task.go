@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -31,6 +32,8 @@ type Refusal struct {
 	Line   int32  `json:"line"`
 	Reason string `json:"reason"`
 	Detail string `json:"detail"`
+
+	message *usererr.Error // what Detail says on one line
 }
 
 // Account holds a task's token counts before and after conversion.
@@ -78,7 +81,8 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 		a.SourceInput += int64(n.InputTokens)
 		a.SourceOutput += int64(n.OutputTokens)
 		if reason, err := c.call(int32(i)); err != nil {
-			a.Refused = append(a.Refused, Refusal{n.ID, n.Line, reason, err.Error()})
+			message := usererr.Of(err)
+			a.Refused = append(a.Refused, Refusal{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
 		}
 	}
 	if a.Refused != nil {
@@ -107,7 +111,8 @@ func (c *conversion) call(i int32) (reason string, err error) {
 	c.conversations[n.ID] = talk
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.input(n, talk), c.output(n, talk)); errors.Is(err, tokenize.ErrNoTemplate) {
-		return Template, errors.New("the model has no chat template: want one in its folder, or --template FILE")
+		return Template, usererr.New("the model has no chat template").
+			Remedy("Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
 		return Template, err
 	}
@@ -118,10 +123,11 @@ func (c *conversion) call(i int32) (reason string, err error) {
 	c.account.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
 	c.account.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
 	if n.OutputTokens == 0 {
-		return EmptyOutput, errors.New("the call has neither an output nor its length")
+		return EmptyOutput, usererr.New("the call has neither an output nor its length")
 	}
 	if all := int(n.InputTokens) + int(n.OutputTokens); c.Context > 0 && all > c.Context {
-		return Context, fmt.Errorf("%d tokens (prompt %d, output %d): want at most %d", all, n.InputTokens, n.OutputTokens, c.Context)
+		return Context, usererr.New("its %d tokens (prompt %d, output %d) exceed the context length of %d",
+			all, n.InputTokens, n.OutputTokens, c.Context)
 	}
 	return "", nil
 }
@@ -156,7 +162,7 @@ func (c *conversion) input(n *trace.Node, talk *conversation) error {
 		n.Keep = int32(keep)
 		n.Input = context.Extend(keep, token.IDs(slices.Clone(ids)))
 	} else if outputOf != "" {
-		return fmt.Errorf("output_of: %s: want an earlier call of the task", outputOf)
+		return usererr.Invalid("output_of", outputOf, "an earlier call of the task")
 	}
 	n.InputTokens = int32(n.Input.Len())
 	return nil

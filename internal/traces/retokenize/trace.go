@@ -5,9 +5,10 @@ import (
 	"io"
 	"math"
 	"slices"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -117,7 +118,9 @@ func (r *Result) refusal() error {
 	if files := r.report.Files; len(files) == 1 {
 		place = files[0].Path + ":"
 	}
-	var lines strings.Builder
+
+	var statements []error
+	var remedies []string
 	all, others := 0, 0
 	for _, a := range r.Accounts {
 		for _, f := range a.Refused {
@@ -126,15 +129,28 @@ func (r *Result) refusal() error {
 				others++
 			}
 			if f.Reason == Context || others <= shown {
-				fmt.Fprintln(&lines, human.Printable(fmt.Sprintf("%s%d: call %s: %s: %s", place, f.Line, f.Call, f.Reason, f.Detail)))
+				statement := usererr.New("call %s: %s", human.Printable(f.Call), human.Printable(f.message.Statement()))
+				statements = append(statements, statement.At(fmt.Sprint(place, f.Line)))
+				remedies = lists.AppendMissing(remedies, f.message.Remedies()...)
 			}
 		}
 	}
-	way := "reprise trace retokenize --on-refused reject leaves such tasks out"
-	if r.report.Tasks == 0 {
-		way = "no task is left"
+
+	if r.report.Tasks > 0 {
+		remedies = append(remedies, "To leave such tasks out, run reprise trace retokenize with --on-refused reject.")
 	}
-	return fmt.Errorf("%s%s refused in %d of %s; %s", &lines, human.Plural(all, "call"), r.LeftOut, human.Plural(len(r.Accounts), "task"), way)
+
+	heading := fmt.Sprintf("%s in %d of %s cannot be tokenized",
+		human.Plural(all, "call"), r.LeftOut, human.Plural(len(r.Accounts), "task"))
+	if r.report.Tasks == 0 {
+		heading += ", so no task is left"
+	}
+
+	message := usererr.New("%s", usererr.List(heading, statements, all-len(statements)))
+	for _, remedy := range remedies {
+		message = message.Remedy("%s", remedy)
+	}
+	return message
 }
 
 func (r *Result) notes() (notes []string) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
@@ -45,7 +46,7 @@ func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
 		{[]*trace.Task{good}, false, "true []"},
 		{[]*trace.Task{taskOf(dialects["chat"][0])}, false, "false []"},
 		{[]*trace.Task{good, bad}, true, "true [1 of 2 tasks left out: they have refused calls]"},
-		{[]*trace.Task{good, bad}, false, "line 0: call 0: no_text*1 call refused in 1 of 2 tasks; reprise trace retokenize --on-refused reject"},
+		{[]*trace.Task{good, bad}, false, "line 0: call 0: the call has no messages*1 call in 1 of 2 tasks*with --on-refused reject"},
 		{[]*trace.Task{bad}, true, "no task is left"},
 	} {
 		target.Reject = c.reject
@@ -59,12 +60,13 @@ func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
 }
 
 func TestARefusalListsEveryCallBeyondTheContextAnd20Others(t *testing.T) {
-	long, other := []Refusal{{Reason: Context}}, []Refusal{{Reason: Template}}
+	long := []Refusal{{Reason: Context, message: usererr.New("context")}}
+	other := []Refusal{{Reason: Template, message: usererr.New("template")}}
 	r := &Result{Accounts: []Account{{Refused: slices.Concat(long, slices.Repeat(other, 21), long)}}}
 	r.report.Files = []trace.File{{Path: "log"}}
 	text := r.refusal().Error()
 	expect.Same(t, "lines", fmt.Sprint(strings.Count(text, "log:0: call : context"), strings.Count(text, ": template")), "2 20")
-	expect.Says(t, "all", text, "23 calls refused")
+	expect.Says(t, "all", text, "23 calls in*and 1 more")
 }
 
 func TestOnlyARecordingOfSeveralTasksWithoutTokensHasASharingNote(t *testing.T) {

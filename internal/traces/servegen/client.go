@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -50,7 +51,8 @@ type lengths struct {
 func readClient(path string, sum io.Writer) (*client, error) {
 	name, ok := strings.CutSuffix(path, "trace.csv")
 	if !ok {
-		return nil, fmt.Errorf("%s: want a file NAME-trace.csv with NAME-dataset.json beside it", path)
+		return nil, usererr.New("%s is not named like a file of ServeGen", path).
+			Remedy("Name a file NAME-trace.csv that has NAME-dataset.json beside it.")
 	}
 	rates, errRates := textfile.ReadFile(path)
 	dataset, errDataset := textfile.ReadFile(name + "dataset.json")
@@ -110,7 +112,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	case kind == "gamma" || kind == "weibull":
 		w.shape, w.weibull = number(4, "shape", 1e-6, 1e100), kind == "weibull"
 	default:
-		return &trace.Fault{Field: "distribution", Value: cells[3], Want: "Gamma, Weibull or nothing"}
+		return &trace.Fault{Field: "distribution", Value: cells[3], Want: "Gamma, Weibull or empty"}
 	}
 	if fault == nil {
 		c.windows = append(c.windows, w)
@@ -121,7 +123,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 func (c *client) readLengths(path string, text []byte) error {
 	var windows map[int]map[string]string
 	if err := json.Unmarshal(textfile.JSON(text), &windows); err != nil {
-		return fmt.Errorf("%s: expected distributions by window start: %w", path, err)
+		return usererr.New("%s does not map the starts of windows to distributions: %w", path, err)
 	}
 	for _, start := range slices.Sorted(maps.Keys(windows)) {
 		w := windows[start]
@@ -149,7 +151,7 @@ func distribution(literal string) (*arrival.Empirical, error) {
 	for entry := range strings.FieldsFuncSeq(strings.Trim(literal, "{} "), func(r rune) bool { return r == ',' }) {
 		var value, weight float64
 		if _, err := fmt.Sscanf(entry, "%g:%g", &value, &weight); err != nil {
-			return nil, fmt.Errorf("found %q, expected tokens: probability", entry)
+			return nil, usererr.Invalid("an entry", entry, "of the form TOKENS: PROBABILITY")
 		}
 		values, weights = append(values, value), append(weights, weight)
 	}

@@ -29,7 +29,7 @@ func TestAWindowIsRefusedByItsFirstInvalidField(t *testing.T) {
 		"0,10001,1,Gamma,0,1":                                        "c:1*rate*from 0 to 10000",
 		"0,1,1,Gamma,9e-7,1":                                         "shape",
 		"0,1,1,Gamma,1,1\n600,many,1,Gamma,1,1":                      "rate",
-		"0,1,1,Pareto,1,1":                                           "Gamma, Weibull or nothing",
+		"0,1,1,Pareto,1,1":                                           "Gamma, Weibull or empty",
 		"0,1,1,Gamma,1,1\n600,1,1,Gamma,1,1,7,8":                     "with commas between them",
 	} {
 		expect.Says(t, text, new(client).readWindows("c", []byte(text+"\n")), want)
@@ -60,5 +60,5 @@ func TestANoteCountsEachClientsRequestsAndQuietWindows(t *testing.T) {
 	_, err = New([]string{empty}, 1)
 	expect.Says(t, "no requests", err, "no window has both a rate and lengths")
 	_, err = New([]string{clientFiles(t, rates, `{"0":{"input_tokens":"{5}"}}`)}, 1)
-	expect.Says(t, "no probability", err, "window 0: found")
+	expect.Says(t, "no probability", err, "window 0: an entry must be")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
@@ -38,7 +39,9 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 		t.Counts.Notes = append(t.Counts.Notes, note)
 	}
 	if total == 0 {
-		return nil, fmt.Errorf("%s: %w: no window has both a rate and lengths", strings.Join(paths, ", "), trace.ErrNoRequests)
+		return nil, usererr.New("there are %w", trace.ErrNoRequests).
+			Because("no window has both a rate and lengths").
+			At(strings.Join(paths, ", "))
 	}
 	fmt.Fprint(sum, seed)
 	t.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}

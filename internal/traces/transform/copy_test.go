@@ -139,7 +139,7 @@ func evenly(n int) []*trace.Task {
 
 func TestAFactorIsAboveZeroAndKeepsSomeTasksButNotTooMany(t *testing.T) {
 	p := poolOf(t, traceOf(evenly(2)...))
-	for factor, want := range map[float64]string{0: "above 0", 1e-9: "keeps none of the 2", 10e6: "", 10e6 + 1: "at most 1e+07"} {
+	for factor, want := range map[float64]string{0: "above 0", 1e-9: "keep one of the 2", 10e6: "", 10e6 + 1: "at most 1e+07"} {
 		_, err := p.Scale(factor, 1, 0)
 		expect.Says(t, factor, err, want)
 		_, err = p.Interleave(factor, 1, false)

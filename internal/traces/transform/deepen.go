@@ -1,10 +1,10 @@
 package transform
 
 import (
-	"errors"
-	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -19,10 +19,11 @@ const longestPrompt = 100_000_000
 func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 	h := t.Header()
 	if h.TextOnly || h.Depth == trace.Tokens {
-		return nil, errors.New("--by: prefix: want a trace with block ids or lengths, not text or token ids")
+		return nil, usererr.Conflict("--by prefix", "a trace of text or token ids").
+			Remedy("Use --by copies, or a trace with block ids or lengths.")
 	}
 	if factor != math.Trunc(factor) {
-		return nil, fmt.Errorf("factor: %g: want a whole number with --by prefix", factor)
+		return nil, usererr.Invalid("the factor", factor, "a whole number with --by prefix")
 	}
 	if err := trace.Each(t, func(task *trace.Task) error { return checkDepth(task, factor) }); err != nil {
 		return nil, err
@@ -46,14 +47,18 @@ func checkDepth(t *trace.Task, factor float64) error {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if float64(n.InputTokens)*factor > longestPrompt {
-			return fmt.Errorf("factor: %g times the %d tokens of %q: want a prompt of at most %d tokens", factor, n.InputTokens, n.ID, longestPrompt)
+			return usererr.New("%g times the %d tokens of %q exceed the limit of %s tokens in a prompt",
+				factor, n.InputTokens, n.ID, human.Count(longestPrompt)).
+				Remedy("Use a smaller factor.")
 		}
 		for _, l := range tasks.Pieces(nil, n.Input, int(n.Keep)) {
 			ids += len(l.BlockIDs)
 		}
 	}
 	if float64(ids)*factor > tasks.MaxBlockIDs {
-		return fmt.Errorf("factor: %g times the %d block ids of task %q: want at most %d in a task", factor, ids, t.ID, tasks.MaxBlockIDs)
+		return usererr.New("%g times the %d block ids of task %q exceed the limit of %s in a task",
+			factor, ids, t.ID, human.Count(tasks.MaxBlockIDs)).
+			Remedy("Use a smaller factor.")
 	}
 	return nil
 }

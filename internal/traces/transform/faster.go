@@ -1,8 +1,7 @@
 package transform
 
 import (
-	"errors"
-
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -11,7 +10,8 @@ import (
 func Faster(t trace.Trace, factor float64) (trace.Source, error) {
 	r := t.Report()
 	if r.Untimed > 0 || r.FirstMs == r.LastMs {
-		return nil, errors.New("--by: rate: want a trace whose tasks all have arrival times, and not the same one")
+		return nil, usererr.Needs("--by rate", "a trace whose tasks all have arrival times, and not the same one").
+			Remedy("Use --by copies for this trace.")
 	}
 	src, err := t.Tasks()
 	if err != nil {

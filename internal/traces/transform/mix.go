@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -80,7 +81,8 @@ func (m *mixture) header(labels []string) error {
 	for i, t := range m.traces {
 		o := t.Header()
 		if o.TextOnly != h.TextOnly {
-			return fmt.Errorf("only one of %s and %s has token counts: tokenize the other first (trace retokenize)", labels[0], labels[i])
+			return usererr.New("only one of %s and %s has token counts", labels[0], labels[i]).
+				Remedy("Tokenize the other first, with reprise trace retokenize.")
 		}
 		if o.Tokenizer != first.Tokenizer && o.Depth == trace.Tokens && first.Depth == trace.Tokens {
 			m.Counts.Notes = append(m.Counts.Notes, "the traces name different tokenizers: use trace retokenize before a live replay")

@@ -2,13 +2,13 @@ package transform
 
 import (
 	"encoding/json"
-	"errors"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -19,7 +19,7 @@ import (
 // ids too, since they depend on the tokens.
 func Redact(t trace.Trace, salt string) (trace.Source, error) {
 	if t.Header().TextOnly {
-		return nil, errors.New("the trace has text but no tokens, so nothing would be left to replay: name a tokenizer (--tokenizer)")
+		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").Remedy(addTokenizer)
 	}
 	c := cipher{key: token.Identity(salt), to: map[uint32]uint32{}, taken: map[uint32]bool{}}
 	if salt != "" {

@@ -129,7 +129,7 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 	expect.Same(t, "no names", len(drained(Named(log(), nil, nil))), 3)
 	expect.Same(t, "names", releases(drained(Named(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
 	_, err := Named(log(), []string{"r2"}, []string{"x"})
-	expect.Says(t, "an unknown name", err, `--session: "x"`)
+	expect.Says(t, "an unknown name", err, `--session: unknown session "x"`)
 	for calls, want := range []string{"[]", "[1]", "[1 1]", "[1 4]", "[1 4 1]"} {
 		var nodes []int
 		src, err := log().Tasks()
@@ -160,14 +160,14 @@ func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
 	blocks, tail := token.Leaf{BlockSize: 4, Length: 4, BlockIDs: []uint64{1}}, token.Leaf{Length: 8}
 	fillBlocks(&blocks, &tail)
 	expect.Same(t, "a tail becomes blocks", fmt.Sprint(len(blocks.BlockIDs), blocks.Length, tail.Length), "3 12 0")
-	for factor, want := range map[float64]string{1e7: "", 1e7 + 1: "at most 100000000 tokens", 1.5: "a whole number"} {
+	for factor, want := range map[float64]string{1e7: "", 1e7 + 1: "limit of 100,000,000 tokens", 1.5: "a whole number"} {
 		_, err := Deepen(traceOf(logOf(0)...), factor)
 		expect.Says(t, factor, err, want)
 	}
 	_, err := Deepen(blockTrace(1, []uint64{1, 2}), 25e6+1)
 	expect.Says(t, "too many ids", err, "the 2 block ids")
 	_, err = Deepen(trace.Of(trace.Header{Depth: trace.Tokens}), 2)
-	expect.Says(t, "token ids", err, "not text or token ids")
+	expect.Says(t, "token ids", err, "a trace of text or token ids")
 }
 
 func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {

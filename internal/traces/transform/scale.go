@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/base/minheap"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -38,7 +40,7 @@ type FactorError struct {
 	Want   string
 }
 
-func (e *FactorError) Error() string { return fmt.Sprintf("factor: %g: want %s", e.Factor, e.Want) }
+func (e *FactorError) Error() string { return usererr.Invalid("the factor", e.Factor, e.Want).Error() }
 
 // Scale repeats each conversation factor times. A fraction repeats that share of the conversations,
 // and of their tokens. blockMs is the longest stretch; 0 chooses one.
@@ -51,7 +53,7 @@ func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, err
 
 func (p *Pool) checkFactor(factor float64) error {
 	if most := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= most) {
-		return &FactorError{factor, fmt.Sprintf("a number above 0, at most %.6g: the limit is %d tasks", most, maxTasks)}
+		return &FactorError{factor, fmt.Sprintf("above 0 and at most %.6g, which gives the limit of %s tasks", most, human.Count(maxTasks))}
 	}
 	return nil
 }
@@ -68,7 +70,7 @@ func (p *Pool) scale(all []conversation, factor float64, seed uint64, blockMs fl
 			return s, nil
 		}
 	}
-	return nil, &FactorError{factor, fmt.Sprintf("a larger one, or another seed: it keeps none of the %d conversations", len(all))}
+	return nil, &FactorError{factor, fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(all))}
 }
 
 // ranks numbers the conversations by their tokens, from the most.

@@ -2,10 +2,10 @@ package transform
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -42,7 +42,7 @@ func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 
 func missing(kind string, names []string, found map[string]bool) error {
 	if i := slices.IndexFunc(names, func(name string) bool { return !found[name] }); i >= 0 {
-		return fmt.Errorf("--%s: %q: want the name of a %[1]s in the trace", kind, names[i])
+		return usererr.Unknown("--"+kind, kind, names[i], nil).Remedy("Use the name of a %s in the trace.", kind)
 	}
 	return nil
 }
