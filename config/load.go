@@ -42,6 +42,8 @@ type Sources struct {
 	Policy PolicyCommand
 	// Short lists shorthand flags. They apply before Set.
 	Short []Short
+	// Flags maps keys to the flags that a command has for them, such as "--rate". Errors ask for a key by its flag.
+	Flags map[string]string
 	// Findings are remarks on the flags behind Short. Each run repeats them.
 	Findings metrics.Findings
 	// LikeServer, if set, makes Load fill unset keys from the server in the trace's header. It
@@ -73,6 +75,7 @@ func read(s Sources) (*Config, error) {
 		return nil, err
 	}
 	c.reading = newReading(&c)
+	c.reading.Flags = s.Flags
 	if s.File != "" {
 		if err := c.load(&s); err != nil {
 			return nil, err

@@ -161,6 +161,7 @@ func (c *Config) resolveEngines() error {
 func (p *pool) rename(err error) error {
 	var renamed setting.Problems
 	for _, e := range setting.All(err) {
+		e.Wording = e.Message().InPool(p.keyOf)
 		e.Field = p.keyOf(e.Field)
 		renamed.Add(e)
 	}
@@ -186,10 +187,11 @@ func distinct(errs []error) error {
 	seen := map[string]bool{}
 	for _, err := range errs {
 		for _, e := range setting.All(err) {
-			if !seen[e.Error()] {
+			identity := e.Field + ": " + e.Error()
+			if !seen[identity] {
 				p.Add(e)
 			}
-			seen[e.Error()] = true
+			seen[identity] = true
 		}
 	}
 	return p.Err()

@@ -19,6 +19,23 @@ func (r *Reading) canonical(path string) string {
 	return path
 }
 
+// keyAt is a key and the place at which it was set.
+type keyAt struct{ key, at string }
+
+// resolveTyped is [Reading.canonical] for a path that the user has typed at a place. Messages will repeat that path.
+func (r *Reading) resolveTyped(path, at string) string {
+	key := r.canonical(path)
+	if key == path {
+		return key
+	}
+
+	if r.typedAliases == nil {
+		r.typedAliases = map[keyAt]string{}
+	}
+	r.typedAliases[keyAt{key, at}] = path
+	return key
+}
+
 // aliasBelow returns the key that is meant by a path that only ends in an alias, or "".
 func (r *Reading) aliasBelow(path string) string {
 	for rest, more := path, true; more; _, rest, more = strings.Cut(rest, ".") {

@@ -1,12 +1,15 @@
 package keys
 
 import (
-	"fmt"
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Assignment gives a key a value, from an argument or from a document.
@@ -70,11 +73,20 @@ func ParseAxis(from, argument string) (Axis, error) {
 	key, list, ok := strings.Cut(argument, "=")
 	axis := Axis{Name: strings.TrimSpace(key), At: from}
 	if !ok || axis.Name == "" {
-		return axis, &Problem{At: from, Text: "want KEY=A,B,C, such as engine.max_num_seqs=64,128"}
+		return axis, newProblem(from, "", usererr.New("a setting to vary needs its name and its values").
+			Remedy("Write KEY=A,B,C, such as engine.max_num_seqs=64,128."))
 	}
+	if strings.TrimSpace(list) == "" {
+		flag, typed, _ := strings.Cut(from, " ")
+		name, _, _ := strings.Cut(cmp.Or(typed, argument), "=")
+		return axis, newProblem(from, axis.Name, usererr.New("no values were given").
+			Remedy("List them with commas and without spaces: %s %s=A,B,C", flag, name))
+	}
+
 	for _, text := range splitList(list) {
 		if text == "" {
-			return axis, &Problem{At: from, Key: axis.Name, Text: "an empty value: want values between the commas"}
+			return axis, newProblem(from, axis.Name, usererr.New("the list has an empty value").
+				Remedy("Remove the extra comma, and put no space after a comma."))
 		}
 		label := text
 		if plain, err := strconv.Unquote(text); err == nil && text[0] == '"' {
@@ -122,7 +134,8 @@ func (a *Axis) add(at, label string, set Assignment) error {
 	from, err1 := strconv.ParseInt(m[1], 10, 32)
 	to, err2 := strconv.ParseInt(m[2], 10, 32)
 	if err1 != nil || err2 != nil || to < from || int64(len(a.Values))+to-from >= MaxValues {
-		return &Problem{At: at, Key: a.Name, Text: fmt.Sprintf("%s: want a rising range of at most %d whole numbers, such as 1..8", excerpt(label), MaxValues)}
+		return newProblem(at, a.Name, usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
+			Remedy("Write a range such as 1..8, or list the values of %s with commas.", a.Name))
 	}
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
@@ -135,14 +148,15 @@ func (a *Axis) add(at, label string, set Assignment) error {
 func (d *Document) Axes() (axes []Axis, err error) {
 	s := &d.source
 	if len(entries(d.root)) == 0 {
-		return nil, &Problem{At: s.at(d.root), Text: "no axes: want lines such as engine.max_num_seqs: [64, 128]"}
+		return nil, newProblem(s.at(d.root), "", usererr.New("the file names no setting to vary").
+			Remedy("Add a line for each, such as engine.max_num_seqs: [64, 128]"))
 	}
 	for _, e := range entries(d.root) {
 		axis := Axis{Name: keyText(e), At: s.at(e.Key)}
 		n, why := s.resolve(e.Value)
 		switch list, isList := n.(*ast.SequenceNode); {
-		case why != "":
-			err = &Problem{At: axis.At, Key: axis.Name, Text: why}
+		case why != nil:
+			err = newProblem(axis.At, axis.Name, why.At(axis.Name))
 		case isMapping(n):
 			err = axis.addVariants(s, n)
 		case isList:
@@ -151,7 +165,8 @@ func (d *Document) Axes() (axes []Axis, err error) {
 			err = axis.addNodes(s, n)
 		}
 		if err == nil && axis.Values == nil {
-			err = &Problem{At: axis.At, Key: axis.Name, Text: "no values: want a list, or named variants"}
+			err = newProblem(axis.At, axis.Name, usererr.New("%s has no values", axis.Name).
+				Remedy("Give it a list such as [64, 128], or named variants."))
 		}
 		if err != nil {
 			return nil, err
@@ -179,8 +194,9 @@ func (a *Axis) addVariants(s *source, variants ast.Node) error {
 		v := Value{Label: keyText(e)}
 		n, _ := s.resolve(e.Value)
 		if !isMapping(n) {
-			return &Problem{At: s.at(e.Key), Key: join(a.Name, v.Label),
-				Text: fmt.Sprintf("%s: want the keys and values of a variant; to vary a key, write its path with dots, as in %s: [...]", found(n), join(a.Name, v.Label))}
+			key := join(a.Name, v.Label)
+			return newProblem(s.at(e.Key), key, mismatch(n, "a variant with keys and values").ForSetting(key).
+				Remedy("To vary a key, write its path with dots, as in %s: [...]", key))
 		}
 		for _, set := range entries(n) {
 			v.Set = append(v.Set, Assignment{Key: unbracketed(keyText(set)), source: *s, node: set.Value})

@@ -25,9 +25,9 @@ func TestAnAxisListsValuesAndRanges(t *testing.T) {
 		`a="x,y",../z.csv`:       "a=x,y|../z.csv",
 		"a=3..1":                 "rising range",
 		"a=0.5..2":               "rising range",
-		"a=1..1000000":           "at most 100000",
+		"a=1..1000000":           "at most 100,000",
 		"a=1,,2":                 "an empty value",
-		"a":                      "want KEY=A,B,C",
+		"a":                      "Write KEY=A,B,C",
 	} {
 		axis, err := ParseAxis("--vary", argument)
 		if got := labels(axis); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
@@ -41,11 +41,11 @@ var spaces = map[string]string{
 	"\ufeff# sizes\r\na:\r\n  - 1\r\n  - 2\r\n":   "a=1|2",
 	`{"a": [1, {"b": 2}]}`:                        `a=1|{"b": 2}`,
 	"p:\n  one: &x {a: 1}\n  two: *x\n  no: {}\n": "p=one|two|no",
-	"engine:\n  seqs: [1, 2]\n":                   "s.yaml:2:3: engine.seqs: a list: want the keys and values of a variant",
-	"a: []\n":                                     "s.yaml:1:1: a: no values",
-	"a:\n":                                        "s.yaml:1:1: a: no values",
-	"- a\n":                                       "no axes",
-	"":                                            "no axes",
+	"engine:\n  seqs: [1, 2]\n":                   "s.yaml:2:3: engine.seqs must be a variant with keys and values, but is a list",
+	"a: []\n":                                     "s.yaml:1:1: a has no values",
+	"a:\n":                                        "s.yaml:1:1: a has no values",
+	"- a\n":                                       "no setting to vary",
+	"":                                            "no setting to vary",
 }
 
 func TestASpaceMapsAxesToValuesOrVariants(t *testing.T) {

@@ -1,7 +1,7 @@
 package keys
 
 import (
-	"fmt"
+	"errors"
 	"reflect"
 	"strconv"
 	"strings"
@@ -9,25 +9,27 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
 // bind assigns a YAML node to v. A mismatch is recorded as a problem and leaves v unchanged. A nil
 // node is null.
 func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
-	at := s.at(n)
+	origin := s.origin(n)
 	n, err := s.resolve(n)
-	if err != "" {
-		r.add(at, path, err)
+	if err != nil {
+		r.refuse(origin, path, err)
 		return
 	}
 	null := n == nil || n.Type() == ast.NullType
 	isSection := v.Kind() == reflect.Struct && wordOf(v.Type()) == ""
 	if null && isSection && s.kind != File && r.Mentions(path) {
-		r.add(at, path, "null: want its keys one by one: null does not clear this section")
+		r.refuse(origin, path, usererr.New("%s is a section, which cannot be cleared as a whole", usererr.This).
+			Remedy("Set or remove its keys one by one."))
 		return
 	}
-	r.note(path, Origin{At: at, Dir: s.dir, Kind: s.kind}, isMapping(n) || !hasParts(v.Type()))
+	r.note(path, origin, isMapping(n) || !hasParts(v.Type()))
 	switch {
 	case wordOf(v.Type()) != "":
 		r.listOrWord(s, n, v.Addr().Interface().(setting.ListOrWord), path)
@@ -37,7 +39,7 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 		}
 	case v.Kind() == reflect.Interface:
 		if !null {
-			r.add(at, path, undeclared(path))
+			r.refuse(origin, path, undeclared(path))
 		}
 	case v.Kind() == reflect.Pointer && null:
 		v.SetZero()
@@ -50,20 +52,52 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 	case v.Kind() == reflect.Float64 && setting.UnitOf(path) != nil:
 		unit := setting.UnitOf(path)
 		if !setScalar(n, v) && !setWithUnit(n, v, unit) {
-			r.add(at, path, fmt.Sprintf("%s: want %s", found(n), unit.Want))
+			r.refuse(origin, path, mismatch(n, unit.Want))
 		}
 	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !null && n.Type() == ast.IntegerType: // such as 4090
 		v.SetString(n.GetToken().Value)
 	default:
 		if !setScalar(n, v) {
-			r.add(at, path, fmt.Sprintf("%s: want %s", found(n), wanted(v.Type())))
+			r.refuse(origin, path, scalarMismatch(n, v.Type()))
 		}
 	}
 }
 
+// mismatch is the problem of a value of the wrong type.
+func mismatch(n ast.Node, valid string) *usererr.Error {
+	return usererr.Invalid(usererr.This, usererr.Words("%s", found(n)), valid)
+}
+
+// scalarMismatch is [mismatch] for a single value. It explains those that look as if they had the right type.
+func scalarMismatch(n ast.Node, t reflect.Type) *usererr.Error {
+	message := mismatch(n, wanted(t))
+	if _, isScalar := n.(ast.ScalarNode); !isScalar || n.Type() == ast.NullType {
+		return message
+	}
+
+	text := n.GetToken().Value
+	isQuoted := n.GetToken().Type == token.SingleQuoteType || n.GetToken().Type == token.DoubleQuoteType
+	_, notNumber := strconv.ParseFloat(text, 64)
+	_, notInteger := strconv.ParseInt(text, 10, 32)
+	switch {
+	case t == switchType || t.Kind() == reflect.Bool:
+		if isQuoted && (text == "true" || text == "false") {
+			return message.Remedy("Remove the quotes.")
+		}
+	case t.Kind() == reflect.String:
+		return message.Remedy("Put it in quotes, if it is meant as text.")
+	case isQuoted && notNumber == nil:
+		return message.Remedy("Remove the quotes.")
+	case errors.Is(notInteger, strconv.ErrRange) && wholeNumber.MatchString(text):
+		return usererr.New("%s is %s, which is beyond the range of its numbers", usererr.This, excerpt(text))
+	}
+	return message
+}
+
 // undeclared is the problem of a value in a section whose keys a flag of the same name would declare.
-func undeclared(section string) string {
-	return "want --" + section + ", which declares the keys of this section, or a registered " + section + " with Parameters"
+func undeclared(section string) *usererr.Error {
+	return usererr.Needs(usererr.This, "a program that declares it").
+		Remedy("Add --%s COMMAND, or remove the setting. In Go, register a %[1]s with Parameters.", section)
 }
 
 // listOrWord sets a [setting.ListOrWord].
@@ -75,7 +109,7 @@ func (r *Reading) listOrWord(s source, n ast.Node, v setting.ListOrWord, path st
 	case !isText:
 		r.bind(s, n, reflect.ValueOf(list).Elem(), path)
 	case text != word:
-		r.add(s.at(n), path, fmt.Sprintf("%s: want a list of numbers, or %s", found(n), word))
+		r.refuse(s.origin(n), path, mismatch(n, "a list of numbers or "+word))
 	}
 }
 
@@ -95,11 +129,7 @@ func (r *Reading) optional(s source, n ast.Node, v reflect.Value, path string) {
 // section applies a mapping to a struct.
 func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 	if !isMapping(n) {
-		shown := found(n)
-		if _, isText := n.(*ast.StringNode); isText && path == "" { // it may be a script with secrets
-			shown = "plain text"
-		}
-		r.add(s.at(n), path, shown+": want keys and values")
+		r.refuse(s.origin(n), path, sectionMismatch(n, v, path))
 		return
 	}
 	if s.seen == nil {
@@ -107,9 +137,10 @@ func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 	}
 	for _, e := range entries(n) {
 		key, at := keyText(e), s.at(e.Key)
-		full := r.canonical(join(path, key))
+		full := r.resolveTyped(join(path, key), s.at(e.Value))
 		if first, twice := s.seen[full]; twice {
-			r.add(at, join(path, key), "the key is given twice: remove it here or at "+first)
+			r.refuse(s.origin(e.Key), join(path, key), usererr.New("%s is given twice", usererr.This).
+				Remedy("Remove it here or at %s.", first))
 			continue
 		}
 		s.seen[full] = at
@@ -118,11 +149,28 @@ func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 			field, ok = r.target(s, full)
 		}
 		if !ok {
-			r.unknown(at, v, path, key)
+			r.unknown(s.origin(e.Key), v, path, key)
 			continue
 		}
 		r.bind(s, e.Value, field, full)
 	}
+}
+
+// sectionMismatch is [mismatch] for a section, or for the whole document if path is "".
+func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Error {
+	if path == "" {
+		content := found(n)
+		if _, isText := n.(*ast.StringNode); isText { // it may be a script with secrets
+			content = "plain text"
+		}
+		return usererr.New("a configuration must hold keys and values in YAML, but this file holds %s", content)
+	}
+
+	message := mismatch(n, "a section with keys and values")
+	if keyNames := names(section); len(keyNames) > 0 {
+		return message.Remedy("Set a key inside it, such as %s.", bracketed(join(path, keyNames[0])))
+	}
+	return message
 }
 
 // list replaces a list. A lone value is a list of one.
@@ -158,7 +206,7 @@ func wanted(t reflect.Type) string {
 	case reflect.Struct:
 		return "keys and values"
 	case reflect.Uint64:
-		return "a whole number from 0"
+		return "a whole number of at least 0"
 	}
 	return "a whole number"
 }
@@ -167,20 +215,17 @@ func wanted(t reflect.Type) string {
 func found(n ast.Node) string {
 	switch t := n.(type) {
 	case nil:
-		return "null"
+		return "empty"
 	case *ast.SequenceNode:
 		return "a list"
 	case *ast.StringNode:
-		if t.Token.Type != token.StringType {
-			return excerpt(strconv.Quote(t.Value))
-		}
-		return excerpt(t.Value)
+		return strconv.Quote(excerpt(t.Value))
 	}
 	if isMapping(n) {
-		return "keys and values"
+		return "a section with keys"
 	}
 	if n.Type() == ast.NullType {
-		return "null"
+		return "empty"
 	}
 	return excerpt(n.String())
 }
@@ -195,7 +240,7 @@ func excerpt(text string) string {
 }
 
 // resolve follows anchors and aliases to their value.
-func (s *source) resolve(n ast.Node) (ast.Node, string) {
+func (s *source) resolve(n ast.Node) (ast.Node, *usererr.Error) {
 	for range 8 { // limits chains of aliases
 		switch t := n.(type) {
 		case *ast.AnchorNode:
@@ -204,16 +249,17 @@ func (s *source) resolve(n ast.Node) (ast.Node, string) {
 			name := t.Value.String()
 			named, ok := s.anchors[name]
 			if !ok {
-				return nil, fmt.Sprintf("*%s: want the name of an anchor in this file", name)
+				return nil, usererr.New("the alias *%s has no anchor in this file", name).
+					Remedy("Mark a value with &%s, or put this one in quotes.", name)
 			}
 			n = named
 		case *ast.TagNode:
-			return nil, fmt.Sprintf("%s: want a value without a tag", excerpt(t.Start.Value))
+			return nil, usererr.New("the YAML tag %s is not supported", excerpt(t.Start.Value)).Remedy("Remove the tag.")
 		default:
-			return n, ""
+			return n, nil
 		}
 	}
-	return nil, "an alias leads to itself"
+	return nil, usererr.New("an alias leads to itself").Remedy("Replace it with a value.")
 }
 
 // anchors returns a document's anchored nodes by name.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Document is one parsed YAML or JSON file.
@@ -30,7 +31,7 @@ func Parse(name string, text []byte) (*Document, error) {
 	d := &Document{source: source{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
-		return nil, &Problem{At: name, Text: "not UTF-8: want a configuration as UTF-8 text"}
+		return nil, newProblem(name, "", usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
 	text = textfile.YAML(text)
 	file, err := parse(text)
@@ -38,7 +39,8 @@ func Parse(name string, text []byte) (*Document, error) {
 		return nil, d.source.syntax(err)
 	}
 	if begin := secondDocument(file.Docs); begin != nil {
-		return nil, &Problem{At: d.source.place(begin), Text: "a second document begins: want one"}
+		return nil, newProblem(d.source.place(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
+			Remedy("Remove the line with ---, or move the second document to a file of its own."))
 	}
 	if len(file.Docs) > 0 && file.Docs[0].Body != nil {
 		d.root = file.Docs[0].Body
@@ -85,11 +87,11 @@ const maxDepth = 256
 // parse calls the YAML parser with guards against panics and runaway memory use.
 func parse(text []byte) (file *ast.File, err error) {
 	if depth(text) > maxDepth {
-		return nil, fmt.Errorf("more than %d brackets or lists are open: want a configuration", maxDepth)
+		return nil, usererr.New("more than %d brackets or lists are open, which is too deep for a configuration", maxDepth)
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("not YAML: %v", r)
+			err = usererr.New("this is not valid YAML (%v)", r)
 		}
 	}()
 	return parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
@@ -155,6 +157,9 @@ type source struct {
 	seen     map[string]string // where each key stands, while a mapping is bound
 }
 
+// origin returns the origin of a node, or of the whole source for nil.
+func (s *source) origin(n ast.Node) Origin { return Origin{At: s.at(n), Dir: s.dir, Kind: s.kind} }
+
 // at returns the location of a node.
 func (s *source) at(n ast.Node) string {
 	if n == nil || n.GetToken() == nil {
@@ -179,10 +184,17 @@ func (s *source) place(t *token.Token) string {
 func (s *source) syntax(err error) *Problem {
 	e, ok := err.(yaml.Error)
 	if !ok {
-		return &Problem{At: s.name, Text: err.Error()}
+		return newProblem(s.name, "", usererr.Of(err))
 	}
-	if strings.Contains(e.GetMessage(), "'\t'") || strings.Contains(e.GetMessage(), `'\t'`) {
-		return &Problem{At: s.place(e.GetToken()), Text: "not YAML: a tab in the indentation: want spaces"}
+
+	message := usererr.New("this is not valid YAML (%s)", e.GetMessage())
+	switch {
+	case strings.Contains(e.GetMessage(), "'\t'") || strings.Contains(e.GetMessage(), `'\t'`):
+		message = usererr.New("YAML does not allow a tab in the indentation").Remedy("Indent with spaces.")
+	case s.argument:
+		message = message.Remedy(`Close each bracket and quote, and write text with special characters as '"TEXT"'.`)
+	default:
+		message = message.Remedy("Indent the keys of a section alike, write each as KEY: VALUE, and close each bracket and quote.")
 	}
-	return &Problem{At: s.place(e.GetToken()), Text: "not YAML: " + e.GetMessage()}
+	return newProblem(s.place(e.GetToken()), "", message)
 }

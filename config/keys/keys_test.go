@@ -187,15 +187,15 @@ func TestALongListOfProblemsIsCut(t *testing.T) {
 		fmt.Fprintf(&file, "key%d: 1\n", i)
 	}
 	_, err := read(file.String())
-	if text := err.Error(); !strings.Contains(text, "30 problems") || !strings.Contains(text, "key19:") ||
-		strings.Contains(text, "key20:") || !strings.HasSuffix(text, "and 10 more") {
+	if text := err.Error(); !strings.Contains(text, "30 problems") || !strings.Contains(text, `"key19"`) ||
+		strings.Contains(text, `"key20"`) || !strings.HasSuffix(text, "and 10 more") {
 		t.Fatal(text)
 	}
 }
 
 func TestALongKeyIsCut(t *testing.T) {
 	_, err := read(strings.Repeat("k", 1<<16) + ": 1")
-	if err == nil || len(err.Error()) > 300 || !strings.Contains(err.Error(), "kkk…: unknown key") {
+	if err == nil || len(err.Error()) > 300 || !strings.Contains(err.Error(), `unknown key "`+strings.Repeat("k", 40)+"…") {
 		t.Fatalf("%.400v", err)
 	}
 }
@@ -219,7 +219,7 @@ func TestByteOrderMarkIsSkipped(t *testing.T) {
 
 func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 	for _, text := range []string{"\xff\xfef\x00l\x00", "name: caf\xe9"} {
-		if _, err := read(text); err == nil || !strings.Contains(err.Error(), "house.yaml: not UTF-8: want") {
+		if _, err := read(text); err == nil || !strings.Contains(err.Error(), "house.yaml: the configuration is not UTF-8") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

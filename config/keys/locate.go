@@ -1,7 +1,7 @@
 package keys
 
 import (
-	"slices"
+	"cmp"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -12,38 +12,133 @@ import (
 // Locate turns a setting error into a problem located where the value was set. A section that was
 // not set as a whole is located at its first key.
 func (r *Reading) Locate(e *setting.Error) *Problem {
+	name, isGiven := r.nameOf(e.Field)
 	origin, isSet := r.Written(e.Field)
 	if !isSet {
 		origin, _ = r.Origin(e.Field)
 	}
-
-	message := e.Message().Named(r.nameOf)
-	return &Problem{
-		At:      origin.At,
-		Key:     e.Field,
-		Text:    message.Error(),
-		cause:   e.Cause,
-		message: message.At(r.nameOf(e.Field).Place),
+	if !isGiven && origin.Kind == File {
+		name.Place = origin.At
 	}
+
+	problem := r.problemOf(origin.At, e.Field, name, isGiven, e.Message())
+	problem.cause = e.Cause
+	return problem
 }
 
-// askedByFlag are the keys that one flag can make necessary, and another flag sets.
-var askedByFlag = []string{"trace.input", "trace.output", "trace.image_size", "trace.tokenizer", "arrival.rate"}
+// refuse records the problem of a key that cannot be set from an origin. The message calls the key [usererr.This].
+func (r *Reading) refuse(origin Origin, key string, message *usererr.Error) {
+	if key == "" {
+		r.problems = append(r.problems, newProblem(origin.At, key, message))
+		return
+	}
+	r.problems = append(r.problems, r.problemOf(origin.At, key, r.nameAt(origin, key), true, message.ForSetting(key)))
+}
 
-// nameOf returns the name under which the user gave a key, or can give it.
-func (r *Reading) nameOf(key string) usererr.Name {
-	name := usererr.Name{Text: bracketed(key), Setter: "--set " + key + "="}
+// problemOf names the settings in the message about a key. It looks the names up at once, since the reading may go on.
+func (r *Reading) problemOf(at, key string, name usererr.Name, isGiven bool, message *usererr.Error) *Problem {
+	namesByKey := map[string]usererr.Name{}
+	message = message.Named(func(mentioned string) usererr.Name {
+		if _, isKnown := namesByKey[mentioned]; !isKnown {
+			namesByKey[mentioned] = name
+			if mentioned != key {
+				namesByKey[mentioned], _ = r.nameOf(mentioned)
+			}
+		}
+		return namesByKey[mentioned]
+	})
+
+	// A key that the statement leaves out stands before it. A flag is in sight on the command line.
+	_ = message.Statement()
+	_, isMentioned := namesByKey[key]
+	isFlag := name.Place == "" && strings.HasPrefix(name.Text, "--")
+	if isGiven && !isMentioned && !isFlag {
+		message = usererr.New("%s: %w", name.Text, message)
+	}
+
+	problem := newProblem(name.Place, key, message)
+	problem.At = at
+	return problem
+}
+
+// nameOf returns the name under which the user gave a key, or else can give it.
+func (r *Reading) nameOf(key string) (name usererr.Name, isGiven bool) {
 	origin, isSet := r.Written(key)
+	if isSet && !r.isClearedBy(origin, key) {
+		return r.nameAt(origin, key), true
+	}
 
-	switch {
-	case !isSet && slices.Contains(askedByFlag, key):
-		name.Text = tunable.FlagNamedAfter(key)
-		name.Setter = name.Text + " "
-	case tunable.StandsFor(origin.At, key) && strings.HasPrefix(origin.At, "--"):
-		name.Text = origin.At
-		name.Setter = name.Text + " "
-	case origin.Kind != Argument:
-		name.Place = origin.At
+	name = r.settableName(key)
+	name.Text = cmp.Or(r.Flags[key], name.Text)
+	return name, false
+}
+
+// isClearedBy reports whether the flag of another key has only emptied this one, as --users does with the rate.
+func (r *Reading) isClearedBy(origin Origin, key string) bool {
+	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.StandsFor(origin.At, key) {
+		return false
+	}
+	value, exists := Lookup(r.into.Addr().Interface(), key)
+	return !exists || value.IsZero()
+}
+
+// settableName calls a key by its path, and sets it by its flag if the command has one.
+func (r *Reading) settableName(key string) usererr.Name {
+	name := usererr.Name{Text: bracketed(key), Setter: "--set " + key + "="}
+	if flag := r.Flags[key]; flag != "" {
+		name.Setter = flag + " "
+		name.Unit = tunable.TimeUnit(flag)
 	}
 	return name
 }
+
+// nameAt returns the name of a key that was set at an origin. Its setter overrides or replaces that origin.
+func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
+	name := r.settableName(key)
+	typedKey := cmp.Or(r.typedAliases[keyAt{key, origin.At}], key)
+	name.Text = bracketed(typedKey)
+	flag, argument, _ := strings.Cut(origin.At, " ")
+	axis, _, hasValues := strings.Cut(argument, "=")
+
+	switch {
+	case origin.Kind == File || !strings.HasPrefix(flag, "--"):
+		name.Place = origin.At
+	case origin.Kind == Server:
+		name.Text, name.Place = nameInServer(origin.At, key)
+	case isKeyValueFlag(flag):
+		return usererr.Name{Text: name.Text, Setter: flag + " " + typedKey + "="}
+	case flag == "--vary" && hasValues && !isBelow(key, axis) && r.Wrote(key):
+		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
+	case flag == r.Flags[key] || tunable.StandsFor(flag, key):
+		name.Text = flag
+	default: // the flag only implies the key
+		name.Place = flag
+	}
+	return name
+}
+
+// nameInServer splits an origin such as "--deployment pod.yaml:12 --max-num-seqs" into a key's name and its place.
+func nameInServer(at, key string) (text, place string) {
+	text = bracketed(key)
+	words := strings.Split(at, " ")
+	last := len(words) - 1
+
+	// The value of a negated flag is the opposite of its key's.
+	isNegated := strings.HasPrefix(words[last], "--no-") || strings.HasPrefix(words[last], "--disable-")
+	if last > 0 && tunable.StandsFor(at, key) && !isNegated {
+		text = words[last]
+		words = words[:last]
+	}
+
+	// A file and its line come first, for editors.
+	place = strings.Join(words, " ")
+	if len(words) > 1 && !strings.HasPrefix(words[1], "-") {
+		place = strings.Replace(strings.Join(words[1:], " "), " --", ": --", 1)
+	}
+	return text, place
+}
+
+// isKeyValueFlag reports whether a flag takes KEY=VALUE, in which the user has typed the key.
+func isKeyValueFlag(flag string) bool { return flag == "--set" || flag == "--router-set" }
+
+func isBelow(key, section string) bool { return key != section && Within(key, section) }

@@ -81,8 +81,8 @@ func (r *Reading) Blame(missing, requiredBy string) {
 // Fork returns a copy of r that decodes into another struct of the same type.
 func (r *Reading) Fork(into any) *Reading {
 	return &Reading{
-		Help: r.Help, into: reflect.ValueOf(into).Elem(), planned: r.planned,
-		problems: slices.Clip(r.problems), origins: maps.Clone(r.origins),
+		Help: r.Help, Flags: r.Flags, into: reflect.ValueOf(into).Elem(), planned: r.planned,
+		problems: slices.Clip(r.problems), origins: maps.Clone(r.origins), typedAliases: maps.Clone(r.typedAliases),
 	}
 }
 

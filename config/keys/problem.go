@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -13,7 +12,7 @@ import (
 type Problem struct {
 	At   string // file:line:column or an argument; "" for a default
 	Key  string // full path of the key, if any
-	Text string // what was found and what was expected
+	Text string // what is wrong and what to do
 	More string // optional lines of help, such as the valid keys
 
 	cause error
@@ -24,20 +23,25 @@ type Problem struct {
 // Unwrap returns the cause of the setting's error, or nil.
 func (p *Problem) Unwrap() error { return p.cause }
 
-// Message returns the problem as a statement and its remedies, or nil if it has only a text.
-func (p *Problem) Message() *usererr.Error { return p.message }
-
-func (p *Problem) Error() string {
-	if p.message != nil {
-		return p.message.Error()
-	}
-
-	at, key := p.At, bracketed(p.Key)
-	if tunable.StandsFor(at, p.Key) {
-		key = ""
-	}
-	return human.Join(": ", at, key, p.Text) + wrap(p.More)
+// newProblem returns the problem whose message stands after a place, which may be "".
+func newProblem(at, key string, message *usererr.Error) *Problem {
+	return &Problem{At: at, Key: key, Text: message.Error(), message: usererr.New("%w", message).At(at)}
 }
+
+// Message returns the problem as a statement and its remedies.
+func (p *Problem) Message() *usererr.Error {
+	if p.message != nil {
+		return p.message
+	}
+
+	message := usererr.New("%s", human.Join(": ", p.At, bracketed(p.Key), p.Text))
+	if p.More != "" {
+		return message.Remedy("%s", p.More)
+	}
+	return message
+}
+
+func (p *Problem) Error() string { return p.Message().Error() }
 
 // bracketed converts a.0.b to a[0].b.
 func bracketed(path string) string {
@@ -51,30 +55,6 @@ func bracketed(path string) string {
 		}
 	}
 	return shown
-}
-
-// Layout of wrapped help text.
-const (
-	lineWidth = 100
-	indent    = "\n      "
-)
-
-// wrap breaks text into indented lines.
-func wrap(text string) string {
-	var b strings.Builder
-	width := lineWidth
-	for _, word := range strings.Fields(text) {
-		if width+1+len(word) > lineWidth {
-			b.WriteString(indent)
-			width = len(indent) - 1
-		} else {
-			b.WriteByte(' ')
-			width++
-		}
-		b.WriteString(word)
-		width += len(word)
-	}
-	return b.String()
 }
 
 // maxProblems limits the problems shown in one message.
@@ -95,14 +75,6 @@ func (ps Problems) Error() string {
 	if len(ps) == 1 {
 		return ps[0].Error()
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%d problems in the configuration:", len(ps))
-	for i, p := range ps {
-		if i == maxProblems {
-			fmt.Fprintf(&b, "\n  and %d more", len(ps)-i)
-			break
-		}
-		b.WriteString("\n  " + p.Error())
-	}
-	return b.String()
+	numShown := min(len(ps), maxProblems)
+	return usererr.List(fmt.Sprintf("%d problems in the configuration", len(ps)), ps[:numShown], len(ps)-numShown)
 }

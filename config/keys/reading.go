@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -8,7 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -17,11 +19,14 @@ import (
 type Reading struct {
 	// Help returns the command that lists the keys of a section. If it is nil, messages list them all.
 	Help func(section string) string
+	// Flags maps keys to the flags that a command has for them, such as "--rate". Messages ask for a key by its flag.
+	Flags map[string]string
 
-	into     reflect.Value
-	planned  func(path string) bool
-	problems Problems
-	origins  map[string]Origin
+	into         reflect.Value
+	planned      func(path string) bool
+	problems     Problems
+	origins      map[string]Origin
+	typedAliases map[keyAt]string
 }
 
 // Origin is where the value of a key was written.
@@ -74,10 +79,14 @@ func (r *Reading) SetAs(kind Kind, name, argument string) {
 	path, text, ok := strings.Cut(argument, "=")
 	at := source{name: name, argument: true, kind: kind}
 	if !ok || path == "" {
-		r.add(at.name, "", "want key=value")
+		flag, _, _ := strings.Cut(name, " ")
+		problem := newProblem("", "", usererr.Invalid(flag, argument, "KEY=VALUE").
+			Remedy("Join the key and its value by =, without spaces: %s %s=%s", flag, cmp.Or(path, "KEY"), cmp.Or(text, "VALUE")))
+		problem.At = name
+		r.problems = append(r.problems, problem)
 		return
 	}
-	r.set(at, r.canonical(unbracketed(path)), text)
+	r.set(at, r.resolveTyped(unbracketed(path), name), text)
 }
 
 // unbracketed converts a[0].b to a.0.b.
@@ -129,7 +138,7 @@ func (r *Reading) set(at source, path, text string) {
 	case len(file.Docs) == 0 || file.Docs[0].Body == nil:
 		r.bind(at, nil, target, path)
 	case len(file.Docs) > 1:
-		r.add(at.name, path, "want one value")
+		r.refuse(at.origin(nil), path, usererr.Invalid(usererr.This, usererr.Words("several YAML documents"), "one value"))
 	default:
 		at.anchors = anchors(file.Docs[0].Body)
 		r.bind(at, file.Docs[0].Body, target, path)
@@ -170,7 +179,7 @@ func (r *Reading) step(at source, v reflect.Value, path, part string) (next refl
 	case reflect.Struct:
 		next, ok = find(v, part)
 		if !ok {
-			r.unknown(at.name, v, path, part)
+			r.unknown(at.origin(nil), v, path, part)
 		}
 		return next, ok
 	case reflect.Slice:
@@ -180,10 +189,12 @@ func (r *Reading) step(at source, v reflect.Value, path, part string) (next refl
 		}
 		return r.item(at, v, path, part)
 	case reflect.Interface:
-		r.add(at.name, join(path, part), undeclared(path))
+		r.refuse(at.origin(nil), join(path, part), undeclared(path))
 		return v, false
 	}
-	r.add(at.name, join(path, part), path+" has no keys")
+	r.refuse(at.origin(nil), join(path, part), usererr.New("%s is not a key", usererr.This).
+		Because("%s takes a single value", bracketed(path)).
+		Remedy("Set %s itself.", bracketed(path)))
 	return v, false
 }
 
@@ -191,11 +202,13 @@ func (r *Reading) step(at source, v reflect.Value, path, part string) (next refl
 func (r *Reading) item(at source, list reflect.Value, path, number string) (v reflect.Value, ok bool) {
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 0 || n > list.Len() {
-		want := fmt.Sprintf("want the number of an item, from 0 to %d", list.Len())
+		message := usererr.New("%s is not an item of the list %s", usererr.This, bracketed(path))
 		if err != nil && isSection(list.Type().Elem()) {
-			want = fmt.Sprintf("want the number of an item first, as in %s.0.%s", path, number)
+			message = message.Remedy("Put the item's index before the key, as in %s.0.%s.", path, number)
+		} else {
+			message = message.Remedy("Use an index from 0 to %d. The last of these adds an item.", list.Len())
 		}
-		r.add(at.name, join(path, number), want)
+		r.refuse(at.origin(nil), join(path, number), message)
 		return v, false
 	}
 	grown := reflect.MakeSlice(list.Type(), max(n+1, list.Len()), max(n+1, list.Len()))
@@ -224,8 +237,7 @@ func related(a, b string) bool {
 func (r *Reading) below(section string) (o Origin, ok bool) {
 	first := ""
 	for path, origin := range r.origins {
-		isBelow := len(path) > len(section) && Within(path, section)
-		if isBelow && (!ok || path < first) {
+		if isBelow(path, section) && (!ok || path < first) {
 			first = path
 			o = origin
 			ok = true
@@ -261,41 +273,58 @@ func (r *Reading) Err() error {
 	return r.problems
 }
 
-// add records a problem.
-func (r *Reading) add(at, key, text string) {
-	r.problems = append(r.problems, &Problem{At: at, Key: key, Text: text})
+// unknown records a key that a section does not have.
+func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string) {
+	full := join(path, excerpt(key))
+	message := usererr.Unknown("", "key", bracketed(full), nil)
+	help := ""
+	switch {
+	case len(r.problems) >= maxProblems: // it is counted, not shown
+	case r.planned(full):
+		message = usererr.New("%s is not supported yet", bracketed(full)).Remedy("Remove it.")
+	default:
+		if near := r.suggest(section, path, key); near != "" {
+			message = usererr.New("%w. Did you mean %s?", message, near)
+		}
+		help = r.keysRemedy(section, path, key)
+		message = message.Remedy("%s", help)
+	}
+
+	// The argument of a flag would repeat the key.
+	place := origin.At
+	if strings.HasPrefix(place, "--") {
+		place, _, _ = strings.Cut(place, " ")
+	}
+
+	problem := newProblem(place, full, message)
+	problem.At = origin.At
+	problem.More = help
+	r.problems = append(r.problems, problem)
 }
 
-// unknown records a key that a section does not have.
-func (r *Reading) unknown(at string, section reflect.Value, path, key string) {
-	full := join(path, excerpt(key))
-	if len(r.problems) >= maxProblems { // it is counted, not shown
-		r.add(at, full, "unknown key")
-		return
-	}
-	if r.planned(full) {
-		r.add(at, full, "not built yet: leave it out")
-		return
-	}
-	text := "unknown key"
-	if near := r.suggest(section, path, key); near != "" {
-		text += fmt.Sprintf(", did you mean %s?", near)
-	}
-	where := "at the top"
+// A remedy lists up to maxListedKeys in full, and otherwise the numNearestKeys nearest.
+const (
+	maxListedKeys  = 9
+	numNearestKeys = 4
+)
+
+// keysRemedy names the keys of a section for a message about an unknown one.
+func (r *Reading) keysRemedy(section reflect.Value, path, unknownKey string) string {
+	where := "at the top level"
 	if path != "" {
 		where = "in " + bracketed(path)
 	}
-	known := "keys " + where + ": " + r.known(section, path, key)
-	r.problems = append(r.problems, &Problem{At: at, Key: full, Text: text, More: known})
-}
 
-// known names the keys of a section for a message about an unknown one.
-func (r *Reading) known(section reflect.Value, path, key string) string {
 	all := names(section)
-	if r.Help == nil {
-		return strings.Join(all, ", ")
+	switch {
+	case len(all) == 0:
+		return fmt.Sprintf("Remove it, since there are no keys %s.", where)
+	case r.Help == nil || len(all) <= maxListedKeys:
+		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(all))
 	}
-	return invalid.Among(key, all, r.Help(path))
+
+	nearest := spelling.NearestByBeginning(strings.ToLower(unknownKey), all)[:numNearestKeys]
+	return fmt.Sprintf("List the %d keys %s, such as %s: %s", len(all), where, usererr.And(nearest), r.Help(path))
 }
 
 // suggest finds a key of the same name in another section, or a similar key in this one.

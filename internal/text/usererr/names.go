@@ -2,7 +2,10 @@ package usererr
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
 // Key stands for a setting among the arguments of a message, by its full path, such as "arrival.users".
@@ -18,11 +21,16 @@ type Sibling string
 // reference is a [Key] or a [Sibling].
 type reference interface{ path(scope) string }
 
-func (k Key) path(s scope) string { return cmp.Or(string(k), s.field, "the value") }
+func (k Key) path(s scope) string {
+	if k == This {
+		return cmp.Or(s.field, "the value")
+	}
+	return s.overridingKey(string(k))
+}
 
 func (k Sibling) path(s scope) string {
-	if section, ok := strings.CutSuffix(s.field, s.fieldInSection); ok {
-		return section + string(k)
+	if section, ok := strings.CutSuffix(cmp.Or(s.commonField, s.field), s.fieldInSection); ok {
+		return s.overridingKey(section + string(k))
 	}
 	return string(k)
 }
@@ -44,6 +52,23 @@ type Name struct {
 	Text   string // such as "--rate" or "arrival.rate"
 	Place  string // where the user gave it, unless Text says so: FILE:LINE:COLUMN, for example
 	Setter string // precedes a value in an assignment, such as "--rate " or "--set arrival.rate="
+	Unit   string // follows a number in an assignment, such as the "s" of "--ramp 30s"
+}
+
+// assignment returns the words that set a value, which can be pasted into a shell.
+func (n Name) assignment(value string) string {
+	if _, err := strconv.ParseFloat(value, 64); err == nil {
+		return n.Setter + value + n.Unit
+	}
+
+	flag, isOwnFlag := strings.CutSuffix(n.Setter, " ")
+	switch {
+	case isOwnFlag && value == "true":
+		return flag
+	case isOwnFlag && value == "false":
+		return flag + "=false"
+	}
+	return n.Setter + shell.Quote(value)
 }
 
 // scope resolves the settings that a message mentions.
@@ -51,6 +76,17 @@ type scope struct {
 	field          string // the path of the setting at fault
 	fieldInSection string // that path when the error was made, before any section was put in front of it
 	nameOf         func(key string) Name
+
+	commonField string // the field before [Error.InPool]
+	keyInPool   func(commonKey string) string
+}
+
+// overridingKey returns the key from which the pool at fault, if there is one, takes the value of a common key.
+func (s scope) overridingKey(commonKey string) string {
+	if s.keyInPool == nil {
+		return commonKey
+	}
+	return s.keyInPool(commonKey)
 }
 
 // name returns what the front end calls a setting. Without a front end, that is its path.
@@ -70,6 +106,14 @@ func (e *Error) ForSetting(path string) *Error {
 	return &changed
 }
 
+// InPool says that the message is about a pool, which may have its own keys in place of the common ones.
+func (e *Error) InPool(keyInPool func(commonKey string) string) *Error {
+	changed := *e
+	changed.scope.commonField = cmp.Or(e.scope.commonField, e.scope.field)
+	changed.scope.keyInPool = keyInPool
+	return &changed
+}
+
 // Named lets a front end name the settings that the message mentions.
 func (e *Error) Named(nameOf func(key string) Name) *Error {
 	changed := *e
@@ -83,6 +127,10 @@ func (e *Error) within(outer scope) *Error {
 	if e.scope.field == "" {
 		changed.scope.field = outer.field
 		changed.scope.fieldInSection = outer.fieldInSection
+		changed.scope.commonField = outer.commonField
+	}
+	if e.scope.keyInPool == nil {
+		changed.scope.keyInPool = outer.keyInPool
 	}
 	if e.scope.nameOf == nil {
 		changed.scope.nameOf = outer.nameOf

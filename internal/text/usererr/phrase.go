@@ -56,7 +56,7 @@ func (p phrase) render(s scope, showsPlaces bool) string {
 				args[i] = fmt.Sprintf("%s (%s)", name.Text, name.Place)
 			}
 		case Assignment:
-			args[i] = s.name(arg.setting).Setter + plainValue(arg.value)
+			args[i] = s.name(arg.setting).assignment(plainValue(arg.value))
 		case phrase:
 			args[i] = arg.render(s, showsPlaces)
 		case *Error:
