@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"
@@ -77,7 +77,7 @@ func Find(dir, request string) (*Story, error) {
 	}
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
 	if err := json.Unmarshal(run.Info.Config, &s.settings); err != nil {
-		return nil, fmt.Errorf("%s: config: %w", filepath.Join(dir, rundir.InfoFile), err)
+		return nil, usererr.New("the run's config cannot be read: %w", err).At(filepath.Join(dir, rundir.InfoFile))
 	}
 	if s.unlogged {
 		return s, nil
@@ -96,7 +96,8 @@ func (s *Story) findDecision(run *rundir.Run, request string) error {
 	path := filepath.Join(dir, rundir.RoutingFile)
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s: %w and no %s: want a run with output.per_request: true", dir, errNoLog, rundir.RequestsFile)
+		return usererr.New("the run %s has %w and no %s, so it does not show single requests", dir, errNoLog, rundir.RequestsFile).
+			Remedy("Repeat the run with --set output.per_request=true")
 	}
 	if err != nil {
 		return err
@@ -130,7 +131,9 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 		case err == io.EOF && !logged:
 			return fmt.Errorf("%s: %w", run.Dir, none)
 		case err == io.EOF:
-			return fmt.Errorf("%s: no request %q, which %s has", filepath.Join(run.Dir, rundir.RequestsFile), request, rundir.RoutingFile)
+			return usererr.New("the request %q is missing, although %s has it", request, rundir.RoutingFile).
+				At(filepath.Join(run.Dir, rundir.RequestsFile)).
+				Remedy("Restore the file, or repeat the run.")
 		case err != nil:
 			return err
 		}
@@ -161,9 +164,9 @@ func (e *notFound) consider(id string) {
 
 func (e *notFound) Error() string {
 	if len(e.near) == 0 {
-		return fmt.Sprintf("no request %q: no request was routed", e.request)
+		return fmt.Sprintf("the run has no request %q, because no request was routed.", e.request)
 	}
-	return fmt.Sprintf("no request %q: did you mean %s?", e.request, strings.Join(e.near, ", "))
+	return fmt.Sprintf("the run has no request %q. Did you mean %s?", e.request, usererr.Or(e.near))
 }
 
 // search finds a request's decision in a log and returns its line. It first parses only the lines
@@ -191,7 +194,7 @@ func search(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, err
 	line, err = findLine(log, func(line []byte) (bool, error) {
 		*d = routing.Decision{}
 		if err := json.Unmarshal(line, d); err != nil {
-			return false, err
+			return false, usererr.New("the line is not a routing decision: %w", err)
 		}
 		none.consider(d.RequestID)
 		return trace.CurrentID(d.RequestID) == trace.CurrentID(request), nil

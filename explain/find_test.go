@@ -23,14 +23,14 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 		}
 	}
 	for request, want := range map[string]string{
-		"line:11": `no request "line:11": did you mean line:1, line:10, spaced?`,
-		"line":    `no request "line": did you mean line:1, line:10, spaced?`,
+		"line:11": `the run has no request "line:11". Did you mean line:1, line:10 or spaced?`,
+		"line":    `the run has no request "line". Did you mean line:1, line:10 or spaced?`,
 	} {
 		if _, err := search(strings.NewReader(log), request, &routing.Decision{}); err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if _, err := search(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `no request "x": no request was routed` {
+	if _, err := search(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
 		t.Error(err)
 	}
 	if _, err := search(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{}); err == nil || !strings.HasPrefix(err.Error(), "2: ") {

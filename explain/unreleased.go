@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -56,8 +57,10 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	u := &Unreleased{Request: request, Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"]))}
 	t, err := open()
 	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
-		return nil, fmt.Errorf("%s: %q was not released. The run left out %s (%s); name its unchanged trace with --trace to see whether this is one of them",
-			dir, request, human.Plural(int(run.Summary.Accounting.NotReleased), "call"), strings.Join(u.Reasons, ", "))
+		callsLeftOut := human.Plural(run.Summary.Accounting.NotReleased, "call")
+		return nil, usererr.New("%q was not released in this run, which left out %s (%s)",
+			request, callsLeftOut, strings.Join(u.Reasons, ", ")).At(dir).
+			Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
 	}
 	id := tasks.Original(request)
 	task, node, err := findCall(t, id)

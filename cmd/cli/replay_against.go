@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -37,22 +38,24 @@ func (f *replayFlags) addAgainst(cmd *cobra.Command) {
 func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	for _, name := range []string{"fail-on-regression", "primary"} {
 		if cmd.Flags().Changed(name) && f.against == nil {
-			return fmt.Errorf("--%s: want --against as well; --fail-on checks a single system", name)
+			return usererr.Needs("--"+name, "a second system to compare with").
+				Remedy("Add --against URL -n 5, or check a single system with --fail-on instead.")
 		}
 	}
 	if f.againstWorkers != nil && f.against == nil {
-		return errors.New("--against-worker: want --against as well")
+		return usererr.Needs("--against-worker", "--against").Remedy("Add --against URL, or remove --against-worker.")
 	}
 	o, err := f.comparison.gatedOptions()
 	if err != nil {
 		return err
 	}
 	if n := o.RunsForGates(); f.settings.Repetitions < n {
-		return fmt.Errorf("--fail-on-regression: %s a side cannot show a regression: want -n %d or more", human.Plural(f.settings.Repetitions, "run"), n)
+		return usererr.New("--fail-on-regression needs at least %d runs of each side to show a regression, but has %d",
+			n, f.settings.Repetitions).Remedy("Use -n %d or more.", n)
 	}
 	for _, g := range o.Gates {
-		if why := g.NeverLive(f.settings.SLA != nil); why != "" {
-			return fmt.Errorf("--fail-on-regression: %s: %s", g.Key, why)
+		if err := g.CheckLive(f.settings.SLA != nil); err != nil {
+			return fmt.Errorf("--fail-on-regression: %w", err)
 		}
 	}
 	return nil

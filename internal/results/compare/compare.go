@@ -2,7 +2,6 @@ package compare
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Columns are the columns of per_request.csv that a comparison reads.
@@ -161,7 +161,8 @@ func (c *comparison) withoutInterrupted(side []*runs.Run) (complete []*runs.Run)
 
 func checkSide(side []*runs.Run) error {
 	if len(side) == 0 {
-		return errors.New("a side has no run: want runs before and after --")
+		return usererr.New("one side of the comparison has no run").
+			Remedy("Name runs both before and after --, as in: reprise compare BASE -- NEW")
 	}
 	seen := map[string]bool{}
 	for _, r := range side {
@@ -170,9 +171,11 @@ func checkSide(side []*runs.Run) error {
 		case err != nil:
 			return err
 		case r.IsLive() != side[0].IsLive():
-			return fmt.Errorf("%s and %s: one is simulated and one is live: want one kind of run on a side", side[0].Dir, r.Dir)
+			return usererr.New("%s and %s cannot be on the same side, because one is simulated and one is live", side[0].Dir, r.Dir).
+				Remedy("Put the simulated runs before -- and the live runs after it, or remove one kind.")
 		case r.IsLive() && seen[dir]:
-			return fmt.Errorf("%s: named twice on one side: want each run once, because a run is one sample", r.Dir)
+			return usererr.New("%s is named twice on one side, but a live run counts as only one sample", r.Dir).
+				Remedy("Name each run once. For more samples, repeat the replay with -n 5")
 		}
 		seen[dir] = true
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Gate is a regression check. It fails if the figure is worse by more than Limit, and whenever the
@@ -24,7 +25,7 @@ type Gate struct {
 func ParseGate(text string) (g Gate, err error) {
 	name, limit, ok := strings.Cut(text, "=")
 	if !ok {
-		return g, fmt.Errorf("%q: want FIGURE=PERCENT, such as p90_ttft=5%%", text)
+		return g, usererr.Invalid("a limit", text, "FIGURE=PERCENT, such as p90_ttft=5%")
 	}
 	g.Key, err = Key(name)
 	if err == nil {
@@ -38,7 +39,7 @@ func ParsePercent(text string) (float64, error) {
 	number, signed := strings.CutSuffix(strings.TrimSpace(text), "%")
 	v, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if !signed || err != nil || !(v >= 0) || math.IsInf(v, 0) {
-		return 0, fmt.Errorf("%q: want a percentage from 0, such as 5%%", text)
+		return 0, usererr.Invalid("the change", text, "0% or more with a percent sign, such as 5%")
 	}
 	return v / 100, nil
 }
@@ -51,15 +52,16 @@ func (o Options) RunsForGates() (n int) {
 	return n
 }
 
-// NeverLive says why live runs cannot have the gate's figure, or returns "".
-func (g Gate) NeverLive(hasTargets bool) string {
+// CheckLive returns an error if live runs cannot have the gate's figure.
+func (g Gate) CheckLive(hasTargets bool) error {
 	switch {
 	case g.Key == gpuHours, g.Key == cost:
-		return "only simulations have a cost"
+		return usererr.New("%s cannot be checked in a replay, because only simulations have a cost", g.Key).
+			Remedy("Remove that limit, or check another figure, such as output_throughput=5%%.")
 	case (g.Key == attainment || g.Key == goodput) && !hasTargets:
-		return "no SLO: want --slo as well"
+		return usererr.Needs(g.Key, "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
 	}
-	return ""
+	return nil
 }
 
 // minLoads is the number of loads at all of which an unchanged system is worse by chance once in 32 times.

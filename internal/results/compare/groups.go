@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Grouping says how to divide the requests of a comparison. The zero value does not divide them.
@@ -25,7 +25,8 @@ func ParseGrouping(text string) (g Grouping, err error) {
 	name, limits, hasLimits := strings.Cut(strings.ToLower(strings.TrimSpace(text)), "=")
 	g.ByBucket, g.ByLength = name == "bucket" && !hasLimits, slices.Contains([]string{"prompt-length", "prompt_length", "length"}, name)
 	if !g.ByBucket && !g.ByLength {
-		return g, fmt.Errorf("%q: want bucket, prompt-length, or limits as in prompt-length=4096,32768", text)
+		return g, usererr.Unknown("", "grouping", text, []string{"bucket", "prompt-length"}).
+			Remedy("To choose the limits of the groups, write prompt-length=4096,32768.")
 	}
 	if !hasLimits {
 		return g, nil
@@ -34,7 +35,8 @@ func ParseGrouping(text string) (g Grouping, err error) {
 		n, err := strconv.ParseUint(strings.TrimSpace(limit), 10, 31)
 		isAscending := g.Limits == nil || float64(n) > slices.Max(g.Limits)
 		if err != nil || n == 0 || !isAscending {
-			return g, fmt.Errorf("%q: want ascending numbers of tokens, as in prompt-length=4096,32768", text)
+			return g, usererr.New("the limits in %q must be numbers of tokens above 0, in ascending order", text).
+				Remedy("Write them as in prompt-length=4096,32768.")
 		}
 		g.Limits = append(g.Limits, float64(n))
 	}
@@ -62,9 +64,11 @@ func (c *comparison) groups() (groups []Group, err error) {
 		return nil, nil
 	}
 	if i := slices.IndexFunc(c.all, func(r *run) bool { return !r.Requests.Has("input_tokens") }); i >= 0 && c.all[i].IsSummary() {
-		return nil, fmt.Errorf("%s lacks the start of each request: want a detailed result", c.all[i].Name)
+		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped", c.all[i].Name).
+			Remedy("Use a detailed result of the benchmark, or remove --by.")
 	} else if i >= 0 {
-		return nil, fmt.Errorf("%s has no per_request.csv: want one (output.per_request)", c.all[i].Name)
+		return nil, usererr.New("%s has no per_request.csv, so its requests cannot be grouped", c.all[i].Name).
+			Remedy("Repeat the run with --set output.per_request=true, or remove --by.")
 	}
 	names, groupOf := c.lengthGroups()
 	if by.ByBucket {
@@ -196,7 +200,7 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
 func (c *comparison) bucketGroups() (names []string, groupOf func(*run) []int, err error) {
 	i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get(summarykey.NumBuckets).Int() > 1 })
 	if i < 0 {
-		return nil, nil, errors.New("no run has several buckets: want prompt-length")
+		return nil, nil, usererr.New("no run has several buckets").Remedy("Use --by prompt-length instead.")
 	}
 	guide := c.all[i]
 	guideOf := func(r *run) *run {
@@ -209,7 +213,8 @@ func (c *comparison) bucketGroups() (names []string, groupOf func(*run) []int, e
 		return r.partner
 	}
 	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != guideOf(r).Digest() }) {
-		return nil, nil, errors.New("the runs replay different traces, so their buckets hold different requests: want prompt-length")
+		return nil, nil, usererr.New("the runs replay different traces, so their buckets hold different requests").
+			Remedy("Use --by prompt-length instead.")
 	}
 	index := map[string]int{}
 	for k, name := range guide.Summary.Get(summarykey.BucketNames).Array() {

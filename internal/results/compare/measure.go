@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Measure names and defines a figure.
@@ -135,9 +136,12 @@ func Key(name string) (string, error) {
 	if i := slices.IndexFunc(all, func(m Measure) bool { return m.Key == plain || m.Summary == name }); i >= 0 && name != "" {
 		return all[i].Key, nil
 	}
-	return "", fmt.Errorf("%q: want mean, p50, p75, p90, p95 or p99 of e2e, ttft, tpot, itl or makespan, such as p90_ttft, or one of %s",
-		name, strings.Join([]string{
-			attainment, cost, gpuHours, duration, outputThroughput, requestThroughput, goodput,
-			cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime,
-		}, ", "))
+
+	otherFigures := []string{
+		attainment, cost, gpuHours, duration, outputThroughput, requestThroughput, goodput,
+		cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime,
+	}
+	return "", usererr.Unknown("", "figure", name, nil).
+		Remedy("For a latency, join mean, p50, p75, p90, p95 or p99 to e2e, ttft, tpot, itl or makespan, as in p90_ttft.").
+		Remedy("Otherwise use %s.", usererr.Or(otherFigures))
 }

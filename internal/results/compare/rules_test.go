@@ -186,16 +186,16 @@ func TestAFindingOfSomeRunsSaysInHowManyItWasFound(t *testing.T) {
 func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 	for text, want := range map[string]string{
 		"p90_ttft=5%": "{p90_ttft 0.05} <nil>", "median_e2e_latency_ms= 0 %": "{p50_e2e 0} <nil>",
-		"p90_ttft": "FIGURE=PERCENT", "p90_ttft=5": "a percentage", "p90_ttft=-1%": "a percentage", "p90_ttft=inf%": "a percentage", "p90_ttft=x%": "a percentage", "nothing=5%": "nothing",
+		"p90_ttft": "FIGURE=PERCENT", "p90_ttft=5": "0% or more with a percent sign", "p90_ttft=-1%": "0% or more with a percent sign", "p90_ttft=inf%": "0% or more with a percent sign", "p90_ttft=x%": "0% or more with a percent sign", "nothing=5%": "nothing",
 	} {
 		expect.Says(t, text, fmt.Sprint(ParseGate(text)), want)
 	}
 	// Two sides of n runs have 2n over n orders, of which two are as extreme as can be: 2 of 70, and 2 of 252.
 	gates := []Gate{{Key: "p90_ttft"}, {Key: "p90_tpot"}}
 	expect.Same(t, "runs", []int{Options{}.RunsForGates(), Options{Gates: gates[:1]}.RunsForGates(), Options{Gates: gates}.RunsForGates()}, []int{0, 4, 5})
-	for key, want := range map[string][2]string{cost: {"only simulations", "only simulations"}, goodput: {"no SLO", ""}, attainment: {"no SLO", ""}, "p90_ttft": {}} {
-		expect.Says(t, key, Gate{Key: key}.NeverLive(false), want[0])
-		expect.Says(t, key, Gate{Key: key}.NeverLive(true), want[1])
+	for key, want := range map[string][2]string{cost: {"only simulations", "only simulations"}, goodput: {"needs an SLO", "<nil>"}, attainment: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
+		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(false)), want[0])
+		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(true)), want[1])
 	}
 }
 
@@ -218,7 +218,7 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 	for text, want := range map[string]string{
 		"Bucket": "{true false []} <nil>", "length": "{false true []} <nil>", "prompt-length=5, 6": "{false true [5 6]} <nil>",
-		"bucket=5": "want bucket", "length=5,5": "ascending", "length=0": "ascending", "length=x": "ascending",
+		"bucket=5": "Use bucket or prompt-length", "length=5,5": "ascending", "length=0": "ascending", "length=x": "ascending",
 	} {
 		expect.Says(t, text, fmt.Sprint(ParseGrouping(text)), want)
 	}

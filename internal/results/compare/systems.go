@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -73,7 +74,10 @@ func byLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
 		results = append(results, &c.Result)
 	}
 	if loads == nil {
-		return nil, fmt.Errorf("%w: want benchmarks with the same rate, concurrency and lengths\nbase: %s\nnew: %s", ErrNoCommonLoad, listLoads(unmatched, all), listLoads(new, all))
+		return nil, usererr.New("%w", ErrNoCommonLoad).
+			Remedy("Compare benchmarks with the same rate, concurrency and lengths.").
+			Remedy("The base side has %s.", listLoads(unmatched, all)).
+			Remedy("The new side has %s.", listLoads(new, all))
 	}
 	first := loads[0]
 	if alone := slices.Concat(unmatched, new); alone != nil {

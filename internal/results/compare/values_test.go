@@ -168,7 +168,7 @@ func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testin
 
 func TestGroupsNeedTheRowsOfEveryRun(t *testing.T) {
 	rows := folder(t, "", "", "status,input_tokens", "completed,1")
-	for info, want := range map[string]string{"": "has no per_request.csv", `"kind":"live"`: "want a detailed result"} {
+	for info, want := range map[string]string{"": "has no per_request.csv", `"kind":"live"`: "Use a detailed result"} {
 		c := sidesOf(folder(t, info, ""), rows)
 		c.options.By.ByLength = true
 		_, err := c.groups()

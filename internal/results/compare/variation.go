@@ -2,14 +2,13 @@ package compare
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
-	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -129,7 +128,8 @@ func Vary(free, replayed []Totals) (*Variation, error) {
 	free = complete(free)
 	replayed = complete(replayed)
 	if n := min(len(free), len(replayed)); n < 2 {
-		return nil, fmt.Errorf("--variation: a side has %s: want at least 2 that ran to their end", human.Plural(n, "repetition"))
+		return nil, usererr.New("--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d", n).
+			Remedy("Name more runs on that side, or repeat the replay with -n 5")
 	}
 	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed), Interrupted: leftOut}
 	for _, total := range variedTotals {

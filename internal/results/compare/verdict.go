@@ -113,7 +113,7 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 	case f.latency == TPOT && r.Figure(summarykey.TotalOutputTokens) == r.Figure(summarykey.AccountingCompleted):
 		return "1-token outputs"
 	case r.IsSummary() && f.latency != nil:
-		return r.Name + " has no " + f.Label + ": want a statistic that it states, such as p50_tpot, or a detailed result"
+		return r.Name + " has no " + f.Label + "; use a statistic that it states, such as p50_tpot, or a detailed result"
 	case infinite:
 		return r.Name + " has no values by request"
 	}

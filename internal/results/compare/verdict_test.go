@@ -117,7 +117,7 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 		{"p90_tpot", some, nil, "base has no p90 time per output token"},
 		{cost, `{"total_output_tokens":2,"accounting":{"completed":2}}`, func(r *run) { r.Info.Kind = "live" }, "base has no cost"},
 		{"p90_ttft", some, func(r *run) { r.Info.Kind = "live" },
-			"base has no p90 time to first token: want a statistic that it states, such as p50_tpot, or a detailed result"},
+			"base has no p90 time to first token; use a statistic that it states, such as p50_tpot, or a detailed result"},
 	} {
 		sides := bare(1, figureOf(c.key, 0, 0))
 		r := sides.all[0]

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // figure is a number in summary.json.
@@ -105,11 +106,12 @@ func ParseConditions(list string) ([]Condition, error) {
 		t := parsed[0]
 		f, known := figureNamed(t.name)
 		if !known {
-			return nil, fmt.Errorf("%q: want mean, max, p50, p75, p90, p95 or p99 of ttft, tpot, itl, e2e or makespan, such as p99_ttft, or one of %s",
-				t.name, strings.Join(slices.Sorted(maps.Keys(figures)), ", "))
+			return nil, usererr.Unknown("", "figure", t.name, nil).
+				Remedy("For a latency, join mean, max, p50, p75, p90, p95 or p99 to ttft, tpot, itl, e2e or makespan, as in p99_ttft.").
+				Remedy("Otherwise use %s.", usererr.Or(slices.Sorted(maps.Keys(figures))))
 		}
 		if !strings.ContainsAny(t.operator, "<>") {
-			return nil, fmt.Errorf("%q: want >, >=, < or <=", t.text)
+			return nil, usererr.Invalid(usererr.Words("the operator in %q", t.text), t.operator, ">, >=, < or <=")
 		}
 		if f.path == figures[lost].path && t.unit == "%" {
 			f.scale = shares

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // term is one comparison of a comma-separated list.
@@ -24,7 +26,8 @@ func terms(list, example string) ([]term, error) {
 		text = strings.TrimSpace(text)
 		m := termForm.FindStringSubmatch(strings.ToLower(text))
 		if m == nil {
-			return nil, fmt.Errorf("%q: want comparisons like %q, in quotes so that the shell keeps < and >", text, example)
+			return nil, usererr.New("%q is not a comparison of a name with a limit", text).
+				Remedy("Write it like '%s', in quotes so that the shell keeps < and >.", example)
 		}
 		all = append(all, term{text, m[1], m[2], m[3], m[4]})
 	}
@@ -33,9 +36,9 @@ func terms(list, example string) ([]term, error) {
 
 // scale maps the units of a quantity to powers of ten, and to factors where those do not suffice.
 type scale struct {
-	exponents map[string]string
-	factors   map[string]float64
-	want      string
+	exponents   map[string]string
+	factors     map[string]float64
+	validValues string
 }
 
 var (
@@ -50,9 +53,9 @@ var (
 func (t term) value(s scale) (float64, error) {
 	exponent, known := s.exponents[t.unit]
 	v, err := strconv.ParseFloat(t.number+exponent, 64)
-	exceedsWhole := s.want == shares.want && v > 1
+	exceedsWhole := s.validValues == shares.validValues && v > 1
 	if !known || err != nil || exceedsWhole {
-		return 0, fmt.Errorf("%q: want %s", t.text, s.want)
+		return 0, usererr.New("the limit in %q must be %s", t.text, s.validValues)
 	}
 	return v * cmp.Or(s.factors[t.unit], 1), nil
 }
@@ -73,6 +76,8 @@ func CutClass(target string) (class, rest string) {
 	return "", target
 }
 
+const percentileRemedy = "To check a percentile of the result, use --fail-on."
+
 // ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, or a factor, keyed as in the sla
 // section. vLLM's spelling "ttft:800" works too.
 func ParseSLO(list string) (map[string]*float64, error) {
@@ -90,13 +95,18 @@ func ParseSLO(list string) (map[string]*float64, error) {
 		ms, err := t.value(unit)
 		switch {
 		case key == "" && asAttainment(all) != "":
-			return nil, fmt.Errorf("%q: a percentile is the share of requests that meet the SLO: want %s (--fail-on checks the percentiles of a result)", t.text, asAttainment(all))
+			return nil, usererr.New("%q limits a percentile, but an SLO limits each request", t.text).
+				Remedy("Give the percentile as the share of requests that must meet the SLO: %s", asAttainment(all)).
+				Remedy(percentileRemedy)
 		case key == "":
-			return nil, fmt.Errorf("%q: want ttft, tpot or e2e, which apply to each request, or makespan or slowdown for each task (--fail-on takes percentiles)", t.text)
+			return nil, usererr.New("%q names no latency that an SLO can limit", t.text).
+				Remedy("Use ttft, tpot or e2e for each request, or makespan or slowdown for each task.").
+				Remedy(percentileRemedy)
 		case t.operator[0] == '>':
-			return nil, fmt.Errorf("%q: want an upper limit, with <=", t.text)
+			return nil, usererr.New("%q is a lower limit, but an SLO sets upper limits", t.text).
+				Remedy("Write '%s<=%s%s'.", t.name, t.number, t.unit)
 		case targets[key] != nil:
-			return nil, fmt.Errorf("%q: want one SLO for each latency", t.text)
+			return nil, usererr.New("%q is the second limit for the same latency", t.text).Remedy("Remove one of the two.")
 		case err != nil:
 			return nil, err
 		}

@@ -17,7 +17,7 @@ func TestTargetsInAnySpelling(t *testing.T) {
 		}
 	}
 	for list, want := range map[string]string{
-		"ttft": "in quotes", "ttft>1": "upper limit", "p99_ttft<1": "--fail-on", "tpot<1,itl<2": "one SLO", "e2e<1%": "a time",
+		"ttft": "in quotes", "ttft>1": "Write 'ttft<=1'", "p99_ttft<1": "--fail-on", "tpot<1,itl<2": "second limit", "e2e<1%": "a time",
 	} {
 		if _, err := ParseSLO(list); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", list, err)
@@ -41,7 +41,7 @@ func TestConditionsFailARunIfTheyHold(t *testing.T) {
 	summary := []byte(`{"p99_ttft_ms":800,"median_e2e_latency_ms":2500,"mean_tpot_ms":null,"attainment":0.99,"findings":[{"code":"overload"}]}`)
 	for text, want := range map[string]string{
 		"p99_ttft>800ms": "<nil>", "p99_ttft_ms>=800": "is 800 ms", "p50_e2e>2s": "is 2500 ms", "mean_tpot>1": "the run has no mean_tpot",
-		"attainment<99%": "<nil>", "attainment<0.995": "is 0.99", "attainment<99": "want a share", "p98_ttft>1": "such as p99_ttft", "failed=1": "want >",
+		"attainment<99%": "<nil>", "attainment<0.995": "is 0.99", "attainment<99": "must be a share", "p98_ttft>1": "as in p99_ttft", "failed=1": "must be >",
 		"findings>0": "is 1 (overload)", "findings>1": "<nil>",
 	} {
 		conditions, err := ParseConditions(text)

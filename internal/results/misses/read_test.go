@@ -63,7 +63,7 @@ func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 	failed.Status = metrics.Failed
 	dir := stored(t, rundir.Info{}, three, row(1, 2), failed)
 	_, err := Read(dir, nil)
-	expect.Says(t, "a simulation", err, "2 requests: want 3")
+	expect.Says(t, "a simulation", err, "2 requests, but summary.json counts 3")
 
 	log := rundir.Info{Kind: rundir.KindLive, Traces: []rundir.Trace{{LeftOut: map[string]int64{tasks.FailedRequest: 1}}}}
 	r, err := Read(stored(t, log, three, row(1, 2), failed), nil)
@@ -72,7 +72,7 @@ func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 
 	expect.NoError(t, os.Remove(filepath.Join(dir, rundir.RequestsFile)))
 	_, err = Read(dir, nil)
-	expect.Says(t, "no rows", err, "want a run with output.per_request: true")
+	expect.Says(t, "no rows", err, "--set output.per_request=true")
 }
 
 func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {

@@ -8,7 +8,6 @@ package misses
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -153,8 +153,9 @@ func (r *Run) measurement() metrics.Measurement {
 func (r *Run) readCalls(queues *metrics.Queues) error {
 	rows, err := r.Requests()
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s: no %s: want a run with output.per_request: true\nTo repeat this one with it: reprise simulate %s --set output.per_request=true --out DIR",
-			r.Dir, rundir.RequestsFile, filepath.Join(r.Dir, rundir.InfoFile))
+		return usererr.New("the run %s has no %s, from which its misses are explained", r.Dir, rundir.RequestsFile).
+			Remedy("Repeat it with that file: reprise simulate %s --set output.per_request=true --out DIR",
+				filepath.Join(r.Dir, rundir.InfoFile))
 	}
 	if err != nil {
 		return err
@@ -165,7 +166,7 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 	for n := int64(0); ; n++ {
 		switch err := rows.Next(&row); {
 		case err == io.EOF && n != r.Summary.Accounting.Offered-runs.Unlisted(&r.Info):
-			return fmt.Errorf("%s: %d requests: want %d, as in %s", filepath.Join(r.Dir, rundir.RequestsFile), n, r.Summary.Accounting.Offered, rundir.SummaryFile)
+			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile), n, r.Summary.Accounting.Offered)
 		case err == io.EOF:
 			return nil
 		case err != nil:

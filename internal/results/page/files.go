@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Files collects the files of a report in memory, so that bad input leaves none behind.
@@ -26,16 +28,16 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 	path = filepath.Clean(path)
 	switch info, err := os.Stat(path); {
 	case slices.Contains(f.paths, path):
-		return fmt.Errorf("%s: named twice: want a file for each output", path)
+		return usererr.New("%s is named for two outputs", path).Remedy("Give each output a file of its own.")
 	case err != nil:
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s: is a folder or a device: want a file", path)
+		return usererr.New("%s is a folder or a device, but this output is a file", path).Remedy("Give the name of a file.")
 	case !f.Overwrite && info.Size() > 0 && !isGenerated(path):
-		return fmt.Errorf("%s: exists: want a new file, or --overwrite", path)
+		return usererr.New("the file %s already exists", path).Remedy("Choose another name, or add --overwrite.")
 	}
 	var content bytes.Buffer
 	if err := render(&content); err != nil {
-		return fmt.Errorf("making %s: %w", path, err)
+		return usererr.New("%s cannot be made: %w", path, err)
 	}
 	f.paths, f.contents = append(f.paths, path), append(f.contents, content.Bytes())
 	return nil

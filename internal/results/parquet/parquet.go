@@ -14,6 +14,7 @@ import (
 	pq "github.com/parquet-go/parquet-go"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Name returns the Parquet file name for a CSV file.
@@ -45,13 +46,20 @@ func schemaOf(header []string) (ordered, error) {
 	group := pq.Group{}
 	for _, name := range header {
 		if group[name] != nil {
-			return ordered{}, fmt.Errorf("line 1: column %q is there twice", name)
+			return ordered{}, usererr.New("the column %q is there twice", name).At("line 1").Remedy("Remove or rename one of the two.")
 		}
 		group[name] = pq.Optional(typeOf(name))
 	}
 	fields := group.Fields()
 	slices.SortFunc(fields, func(a, b pq.Field) int { return slices.Index(header, a.Name()) - slices.Index(header, b.Name()) })
 	return ordered{group, fields}, nil
+}
+
+// validCellsByKind describes the cells of the columns that do not take any text.
+var validCellsByKind = map[pq.Kind]string{
+	pq.Double:  "a number or empty",
+	pq.Int64:   "a whole number or empty",
+	pq.Boolean: "true, false or empty",
 }
 
 // FromCSV converts a file. It holds one row group in memory.
@@ -77,7 +85,8 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 		for i, field := range schema.fields {
 			rows[0][i], err = value(in.Header, cells[i], field.Type().Kind(), i)
 			if err != nil {
-				return fmt.Errorf("line %d: %s: %q: want %s or nothing", in.LineOf(i), field.Name(), cells[i], field.Type().Kind())
+				valid := validCellsByKind[field.Type().Kind()]
+				return usererr.Invalid(field.Name(), string(cells[i]), valid).At(fmt.Sprint("line ", in.LineOf(i)))
 			}
 		}
 		if _, err := out.WriteRows(rows); err != nil {

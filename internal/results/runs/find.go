@@ -2,7 +2,6 @@ package runs
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -24,12 +24,13 @@ func Find(path string) ([]string, error) {
 		return []string{filepath.Clean(path)}, nil
 	}
 	if advice := study.HowToRun(path); advice != "" {
-		return nil, fmt.Errorf("%s: holds many trials: want a run; %s", path, advice)
+		return nil, usererr.New("%s holds many trials, not a single run", path).Remedy("%s", advice)
 	}
-	const want = "want the folder of a run or of its repetitions, as --out writes it"
+
+	const remedy = "Name the folder that --out of reprise simulate or reprise replay wrote."
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, want)
+		return nil, usererr.Of(err).Remedy(remedy)
 	}
 	var dirs []string
 	for _, e := range entries {
@@ -37,13 +38,14 @@ func Find(path string) ([]string, error) {
 			dirs = append(dirs, dir)
 		}
 	}
-	if advice := unfinished(path); dirs == nil && advice != "" {
-		return nil, fmt.Errorf("%s: %s", path, advice)
+	if incomplete := unfinished(path); dirs == nil && incomplete != nil {
+		return nil, incomplete.At(path)
 	}
 	if sides := Sides(path); dirs == nil && sides != nil {
-		return nil, fmt.Errorf("%s: holds two sides: want it alone, or one of %s", path, strings.Join(sides, " and "))
+		return nil, usererr.New("%s holds both sides of a comparison", path).
+			Remedy("Give it alone to reprise compare, or name one side: %s.", usererr.Or(sides))
 	} else if dirs == nil {
-		return nil, fmt.Errorf("%s: no %s: %s", path, rundir.InfoFile, want)
+		return nil, usererr.New("the folder %s holds no run, because it has no %s", path, rundir.InfoFile).Remedy(remedy)
 	}
 	slices.SortStableFunc(dirs, func(a, b string) int { return len(a) - len(b) }) // 9 before 10
 	return dirs, nil
@@ -81,14 +83,14 @@ func isRun(dir string) bool {
 func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	var dirs []string
 	var groupOf []int
-	var advice []string // by run
+	var unfinishedByRun []*usererr.Error
 	for g, group := range paths {
 		for _, path := range group {
 			found, err := Find(path)
 			if err != nil {
 				return nil, err
 			}
-			advice = append(advice, slices.Repeat([]string{unfinished(path)}, len(found))...)
+			unfinishedByRun = append(unfinishedByRun, slices.Repeat([]*usererr.Error{unfinished(path)}, len(found))...)
 			dirs, groupOf = append(dirs, found...), append(groupOf, slices.Repeat([]int{g}, len(found))...)
 		}
 	}
@@ -102,7 +104,7 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	}
 	groups := make([][]*Run, len(paths))
 	for i, r := range all {
-		r.Name, r.unfinished = shortName(r.Dir, dirs), advice[i]
+		r.Name, r.unfinished = shortName(r.Dir, dirs), unfinishedByRun[i]
 		groups[groupOf[i]] = append(groups[groupOf[i]], r)
 	}
 	return groups, nil

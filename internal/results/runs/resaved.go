@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -19,7 +20,8 @@ func (r *Run) checkDigits() error {
 	if strings.Contains(ids.all.String(), "E+") {
 		for i := range r.Requests.Len {
 			if table.Shortened(ids.At(i)) {
-				return &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "all its digits: import the column as text"}
+				cell := &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "an id with all its digits"}
+				return usererr.Of(cell).Remedy("Restore the original file. In a spreadsheet, import this column as text.")
 			}
 		}
 	}
@@ -30,8 +32,9 @@ func (r *Run) checkDigits() error {
 		}
 		for _, scale := range []float64{1000, 100, 10, 1} {
 			if i := slices.Index(c.numbers, math.Round(most*scale)/scale); i >= 0 {
-				want := fmt.Sprintf("%v, as in %s: the column was rounded when it was saved", most, rundir.SummaryFile)
-				return &rundir.CellError{File: path, Line: i + 2, Field: c.name, Value: fmt.Sprint(c.numbers[i]), Want: want}
+				exact := fmt.Sprintf("%v, as in %s", most, rundir.SummaryFile)
+				cell := &rundir.CellError{File: path, Line: i + 2, Field: c.name, Value: fmt.Sprint(c.numbers[i]), Want: exact}
+				return usererr.Of(cell).Remedy("Restore the original file, because the column was rounded when it was saved.")
 			}
 		}
 	}

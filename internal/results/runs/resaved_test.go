@@ -15,8 +15,8 @@ func TestResavedRequestsAreReadUnlessDigitsAreLost(t *testing.T) {
 	r := Run{Dir: t.TempDir(), Summary: gjson.Parse(`{"max_ttft_ms":12.3456789012345}`)}
 	for rows, want := range map[string]string{
 		"b;completed;7;12,3456789\r\na;rejected;2;\r\n": "a [false true] [NaN 12.3456789]",
-		"a;completed;7;12,35\r\n":                       `:2: ttft_ms: "12.35": want 12.3456789012345, as in summary.json`,
-		"1,23E+18;completed;7;12,3456789\r\n":           `:2: request_id: "1,23E+18": want all its digits`,
+		"a;completed;7;12,35\r\n":                       `:2: ttft_ms must be 12.3456789012345, as in summary.json, but is "12.35"`,
+		"1,23E+18;completed;7;12,3456789\r\n":           `:2: request_id must be an id with all its digits, but is "1,23E+18"`,
 	} {
 		if err := os.WriteFile(r.Path(rundir.RequestsFile), []byte("request_id;status;arrival_ms;ttft_ms\r\n"+rows), 0o666); err != nil {
 			t.Fatal(err)

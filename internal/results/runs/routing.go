@@ -4,11 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -39,7 +39,8 @@ func (r *Run) Routing() ([]Decisions, error) {
 		// The reasons follow the candidates, which make up most of a line.
 		at := bytes.LastIndex(lines.Bytes(), []byte(`"global_reason"`))
 		if at < 0 {
-			return nil, fmt.Errorf("%s:%d: global_reason is missing: want a routing decision", f.Name(), n)
+			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason", f.Name(), n).
+				Remedy(restoreRemedy)
 		}
 		tail := "{" + string(lines.Bytes()[at:])
 		key := [2]string{gjson.Get(tail, "global_reason").Str, gjson.Get(tail, "local_reason").Str}

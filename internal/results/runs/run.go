@@ -7,7 +7,6 @@ package runs
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -16,7 +15,10 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -36,7 +38,7 @@ type Run struct {
 	// for any other run.
 	PrefixHitRatio *float64
 
-	unfinished string // what its folder lacks
+	unfinished *usererr.Error // what its folder lacks
 }
 
 // identity lists the columns that are always read.
@@ -50,7 +52,7 @@ func Open(dir string, want Columns) (*Run, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal([]byte(info.Raw), &r.Info); err != nil {
-		return nil, fmt.Errorf("%s: %w", r.Path(rundir.InfoFile), err)
+		return nil, usererr.New("%s is not as Reprise wrote it: %w", r.Path(rundir.InfoFile), err).Remedy(restoreRemedy)
 	}
 	r.Summary, err = r.readJSON(rundir.SummaryFile, metrics.SummarySchema, metrics.SummaryVersion)
 	if err != nil {
@@ -72,13 +74,22 @@ func (r *Run) readJSON(file, schema string, version int64) (gjson.Result, error)
 		return gjson.Result{}, err
 	}
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return gjson.Result{}, fmt.Errorf("%s: %w: want the JSON that Reprise wrote", r.Path(file), err)
+		return gjson.Result{}, usererr.New("%s is not valid JSON: %w", r.Path(file), err).Remedy(restoreRemedy)
 	}
 	v := gjson.ParseBytes(text)
 	if s, n := v.Get("schema").Str, v.Get("version").Int(); s != schema || n != version {
-		return v, fmt.Errorf("%s: schema %q version %d: want %q version %d", r.Path(file), s, n, schema, version)
+		return v, study.SchemaError(s, n, schema, version).At(r.Path(file))
 	}
 	return v, nil
+}
+
+// restoreRemedy is the remedy for a file of a run that was damaged or edited.
+const restoreRemedy = "Restore the file as Reprise wrote it, or repeat the run."
+
+// RequestCountError is the error for a per_request.csv whose number of rows contradicts the run's summary.
+func RequestCountError(path string, numRows, numOffered int64) error {
+	return usererr.New("%s has %s, but %s counts %d", path, human.Plural(numRows, "request"), rundir.SummaryFile, numOffered).
+		Remedy(restoreRemedy)
 }
 
 func (r *Run) readRequests(want Columns) (err error) {
@@ -88,10 +99,10 @@ func (r *Run) readRequests(want Columns) (err error) {
 		return err
 	}
 	if !r.Requests.Has("status") {
-		return fmt.Errorf("%s:1: column status is missing", path)
+		return usererr.New("%s:1: the column status is missing", path).Remedy(restoreRemedy)
 	}
 	if offered.Type == gjson.Number && int64(r.Requests.Len)+Unlisted(&r.Info) != offered.Int() {
-		return fmt.Errorf("%s: %d requests: want %d, as in %s", path, r.Requests.Len, offered.Int(), rundir.SummaryFile)
+		return RequestCountError(path, int64(r.Requests.Len), offered.Int())
 	}
 	r.Completed = make([]bool, r.Requests.Len)
 	names := r.Requests.Texts("status")

@@ -88,8 +88,8 @@ func (r *Run) Findings() (f metrics.Findings) {
 	if r.Info.Interrupted && !f.Has(metrics.InterruptedRun.Code) {
 		f.Join(metrics.InterruptedRun)
 	}
-	if r.unfinished != "" {
-		f.Add("unfinished_repetitions", "%s.", r.unfinished)
+	if r.unfinished != nil {
+		f.Add("unfinished_repetitions", "%s", r.unfinished.OneLine())
 	}
 	return f
 }

@@ -89,7 +89,7 @@ func readTable(r io.Reader, file string, want Columns, rows int) (t Table, err e
 			case c.texts != nil:
 				c.texts.add(textfile.UTF8(cells[i]))
 			case !c.addNumber(cells[i], in.Header):
-				return t, &rundir.CellError{File: file, Line: in.LineOf(i), Field: c.name, Value: string(cells[i]), Want: "a finite number or nothing"}
+				return t, &rundir.CellError{File: file, Line: in.LineOf(i), Field: c.name, Value: string(cells[i]), Want: "a finite number or empty"}
 			}
 		}
 	}

@@ -4,17 +4,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
 // unfinished says which part of the replay in a folder is missing and how to recover it. It returns
-// "" for a complete replay and for anything else.
-func unfinished(dir string) string {
-	const resume = "the same replay command with --resume"
+// nil for a complete replay and for anything else.
+func unfinished(dir string) *usererr.Error {
+	const resume = "repeat the replay command with --resume"
 	entries, _ := os.ReadDir(dir) // Find reports the error
 	planned, complete := 0, 0
 	var killed []string
@@ -40,13 +40,17 @@ func unfinished(dir string) string {
 	}
 	switch {
 	case killed != nil:
-		return fmt.Sprintf("%s; reprise replay finish %s recovers the calls of %s, and %s runs the rest", counted, dir, strings.Join(killed, " and "), resume)
+		return usererr.New("%s", counted).
+			Remedy("Run \"reprise replay finish %s\" to recover the calls of %s.", dir, usererr.And(killed)).
+			Remedy("To run the rest, %s.", resume)
 	case complete < planned:
-		return fmt.Sprintf("%s; %s runs the rest", counted, resume)
+		return usererr.New("%s", counted).Remedy("To run the rest, %s.", resume)
 	case rundir.HasJournal(dir):
-		return fmt.Sprintf("the folder holds an unfinished replay; reprise replay finish %s recovers its calls, and %s runs it again", dir, resume)
+		return usererr.New("the folder holds an unfinished replay").
+			Remedy("Run \"reprise replay finish %s\" to recover its calls.", dir).
+			Remedy("To run it again, %s.", resume)
 	}
-	return ""
+	return nil
 }
 
 // peek reads a JSON file of a run. The result does not exist if it cannot be read.

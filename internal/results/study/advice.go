@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// HowToRun says how to get a run from a study, given its folder or its result file. It is "" for any other path.
+// HowToRun returns the remedy that gets a run from a study, given its folder or its result file. It is "" for any other path.
 func HowToRun(path string) string {
 	if name := filepath.Base(path); name == SweepFile || name == RecommendationFile {
 		path = filepath.Dir(path)
@@ -16,9 +16,9 @@ func HowToRun(path string) string {
 	}
 	switch {
 	case has(RecommendationFile) && has(ConfigFile):
-		return "for a run of its best fleet: reprise simulate " + filepath.Join(path, ConfigFile) + " --out NEW"
+		return "Make a run of its best fleet: reprise simulate " + filepath.Join(path, ConfigFile) + " --out NEW"
 	case has(RecommendationFile), has(SweepFile):
-		return "for a run of one trial: reprise simulate with its settings and --out NEW"
+		return "To get a run of one trial, use reprise simulate with that trial's settings and --out NEW."
 	}
 	return ""
 }

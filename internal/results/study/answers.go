@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -106,18 +107,30 @@ func Read(path, schema string, v any) error {
 	}
 	err = json.Unmarshal(text, &head)
 	if err == nil && (head.Schema != schema || head.Version != Version) {
-		err = fmt.Errorf("schema %q version %d: want %q version %d", head.Schema, head.Version, schema, Version)
+		return SchemaError(head.Schema, int64(head.Version), schema, Version).At(path)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, v)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return damagedFileError(path, err)
 	}
 	return nil
 }
 
+// SchemaError is the error for a JSON file of another kind or version than its reader knows.
+func SchemaError(schema string, version int64, knownSchema string, knownVersion int64) *usererr.Error {
+	return usererr.New("the schema must be %q version %d, but is %q version %d", knownSchema, knownVersion, schema, version).
+		Remedy("Read the file with the release of Reprise that wrote it, or repeat the command that wrote it.")
+}
+
+func damagedFileError(path string, cause error) error {
+	return usererr.New("%s is not as Reprise wrote it: %w", path, cause).
+		Remedy("Repeat the sweep or the search to get the file back.")
+}
+
 // Unfinished is the error for a folder that has trials, but no results yet.
 func Unfinished(dir string) error {
-	return fmt.Errorf("%s: holds trials, but no results: repeat the sweep or the search without --shard to finish it", dir)
+	return usererr.New("the folder %s holds trials, but no results yet", dir).
+		Remedy("Repeat the sweep or the search without --shard to finish it.")
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/csv"
 	"encoding/json"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Member is a member of a JSON object.
@@ -271,7 +271,7 @@ func ReadRecords(path string) ([]Record, error) {
 	}
 	records, err := parseRecords(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: want the file as the command wrote it; repeat the command to get it back", path, err)
+		return nil, damagedFileError(path, err)
 	}
 	for _, r := range records {
 		r.complete()
@@ -285,7 +285,7 @@ func parseRecords(text []byte) (records []Record, err error) {
 		return nil, err
 	}
 	if len(rows) == 0 || !slices.Contains(rows[0], "status") {
-		return nil, fmt.Errorf("no column %q", "status")
+		return nil, usererr.New("the column status is missing")
 	}
 	for _, row := range rows[1:] {
 		record := Record{}

@@ -1,25 +1,26 @@
 package timeline
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Window is a time range of a run, in ms.
 type Window struct{ From, To float64 }
 
 // WindowForm describes the syntax of a window.
-const WindowForm = "FROM..TO with FROM before TO, in ms or with units, such as 60s..90s; either may be left out"
+const WindowForm = "FROM..TO with FROM before TO, in ms or with units (such as 60s..90s, 60s.. or ..90s)"
 
 // ParseWindow parses a window. An empty string means the whole run.
 func ParseWindow(text string) (Window, error) {
 	from, to, ok := strings.Cut(text, "..")
 	w := Window{parseMs(from, 0), parseMs(to, math.Inf(1))}
 	if text != "" && !(ok && 0 <= w.From && w.From < w.To) {
-		return w, fmt.Errorf("%q: want %s", text, WindowForm)
+		return w, usererr.Invalid("the window", text, WindowForm)
 	}
 	return w, nil
 }
