@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/routing"
@@ -61,7 +62,8 @@ func newCatalog() *cobra.Command {
 				entries := matching(c.entries(), words)
 				switch {
 				case len(entries) == 0:
-					return fmt.Errorf("%q: no such name among the %s: want a part of one", strings.Join(words, " "), c.kind)
+					return usererr.New("no name among the %s matches %q", c.kind, strings.Join(words, " ")).
+						Remedy("Give a shorter part of a name, or list them all: reprise catalog %s", c.kind)
 				case asCSV:
 					return fail(printGPUFile(cmd.OutOrStdout(), words, entries))
 				case asJSON:

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -53,12 +54,14 @@ parameters that are then printed with the model card. The families are:
 			if name != "" || checkpoint.ID(m) == "" {
 				m.Name = strings.ToLower(cmp.Or(name, m.Name))
 				if !catalogName.MatchString(m.Name) {
-					return fmt.Errorf("name %q: want letters, digits, dots and dashes (--name)", m.Name)
+					return usererr.Invalid("the model's name", m.Name, "letters and digits, with dots, dashes or underscores between them").
+						Remedy("Choose a name such as --name my-model.")
 				}
 			}
 			to = cmp.Or(to, predict.ModelsFile())
 			if to == "" {
-				return errors.New("no configuration folder: want --to FILE or REPRISE_MODELS")
+				return usererr.New("there is no configuration folder to keep the model in").
+					Remedy("Add --to FILE, or set REPRISE_MODELS to a file.")
 			}
 			if err := predict.AddModel(to, m); err != nil {
 				return err
@@ -91,7 +94,8 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 		return predict.ModelAs(source, family)
 	}
 	if why := modelname.NotCovered(id); why != "" {
-		return nil, fmt.Errorf("%s: want another model: %s", id, why)
+		return nil, usererr.New("%s cannot be added, because %s", id, why).
+			Remedy("Give the Hugging Face id or the config.json of a model that generates text.")
 	}
 	files, err := hub.Download(ctx, id)
 	if err != nil {
@@ -124,7 +128,7 @@ func languageModels() (list []entry) {
 		}})
 	}
 	if err != nil {
-		list = append(list, entry{Name: "(your own)", About: err.Error()})
+		list = append(list, entry{Name: "(your own)", About: usererr.Of(err).OneLine()})
 	}
 	return list
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -25,7 +25,8 @@ func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.
 // that a log has no use for.
 func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
 	if len(args) > 1 || f.logs != nil {
-		return nil, nil, nil, errors.New("want an engine's log alone: kubectl logs --prefix joins those of several servers")
+		return nil, nil, nil, usererr.Conflict("an engine's log", "other inputs").
+			Remedy("Give one log alone. To join the logs of several servers, use kubectl logs --prefix")
 	}
 	base, _, err = f.describe(cmd, args)
 	if err != nil {
@@ -51,9 +52,13 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 }
 
 func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error {
-	if slices.ContainsFunc([]string{"slo", "attain", "trace"}, cmd.Flags().Changed) {
-		return errors.New("--slo, --attain, --trace: want none beside an engine's log, which has no times of single requests")
+	for _, name := range []string{"slo", "attain", "trace"} {
+		if cmd.Flags().Changed(name) {
+			return usererr.Conflict("--"+name, "an engine's log").Because("the log has no times of single requests").
+				Remedy("Remove --%s.", name)
+		}
 	}
+
 	log, base, unused, err := f.servers.openEngineLog(cmd, args)
 	if err != nil {
 		return err
@@ -80,7 +85,9 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if !log.Ready {
-		return fmt.Errorf("%s: the log ends before the server was ready: want two more minutes under load, or ask reprise explain why it did not start", log.Name)
+		return usererr.New("the log ends before the server was ready").At(log.Name).
+			Remedy("Give a log with two more minutes under load.").
+			Remedy("If the server did not start, give this log to reprise explain to learn why.")
 	}
 	server, err := fitting.ReadLog(base, log)
 	if err != nil {

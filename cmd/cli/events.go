@@ -2,13 +2,13 @@ package cli
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // events writes the progress of a study as lines of JSON. Its zero value writes nothing. Goroutines may share it.
@@ -21,7 +21,7 @@ type events struct {
 func (e *events) add(cmd *cobra.Command) {
 	cmd.Flags().Func("progress", "write each trial and each result so far to standard error, in this `FORMAT`: json", func(format string) error {
 		if format != "json" {
-			return errors.New("want json")
+			return usererr.Invalid(usererr.This, format, "json")
 		}
 		e.to = cmd.ErrOrStderr()
 		return nil

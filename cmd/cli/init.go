@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/examples"
 	"github.com/reprise-sim/reprise/integrations/agent"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 //go:embed starter
@@ -58,7 +59,8 @@ func writeStarter(dir string, addExamples bool) (err error) {
 	for _, name := range starterFiles {
 		path := filepath.Join(dir, name)
 		if _, err := os.Lstat(path); err == nil {
-			return fmt.Errorf("%s: exists: want another folder (reprise init DIR)", path)
+			return usererr.New("the file %s already exists, and init never replaces a file", path).
+				Remedy("Name another folder: reprise init DIR")
 		}
 		written = append(written, path)
 	}

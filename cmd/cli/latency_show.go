@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -126,24 +127,28 @@ func (f *showFlags) check(set func(flag string) bool) error {
 		{"max-num-batched-tokens", f.memory.MaxTokens}, {"max-num-seqs", f.memory.MaxSeqs},
 	} {
 		if c.value < 1 && set(c.flag) {
-			return fmt.Errorf("--%s %d: want a number above 0", c.flag, c.value)
+			return usererr.Invalid("--"+c.flag, c.value, "at least 1")
 		}
 	}
 	if u := f.memory.Utilization; !(u > 0 && u <= 1) && set("gpu-memory-utilization") {
-		return fmt.Errorf("--gpu-memory-utilization %v: want a fraction above 0, at most 1", u)
+		return usererr.Invalid("--gpu-memory-utilization", u, "a fraction above 0 and at most 1, such as 0.9")
 	}
 	if dp := f.deployment.DataParallel; len(f.ranks) > dp {
-		return fmt.Errorf("--rank: given %d times: want at most --dp, %d", len(f.ranks), dp)
+		return usererr.New("--rank is given %d times, but --dp is only %d", len(f.ranks), dp).
+			Remedy("Use --dp %d, or describe fewer ranks.", len(f.ranks))
 	}
-	if m := f.deployment.Draft.Method; !slices.Contains([]string{"ngram", "eagle", "mtp", "dflash", "dspark"}, m) {
-		return fmt.Errorf("--draft-method %q: want ngram, eagle, mtp, dflash or dspark", m)
+	draftMethods := []string{"ngram", "eagle", "mtp", "dflash", "dspark"}
+	if m := f.deployment.Draft.Method; !slices.Contains(draftMethods, m) {
+		return usererr.Unknown("--draft-method", "method", m, draftMethods)
 	}
 	if set("draft-method") && f.drafts == 0 {
-		return fmt.Errorf("--draft-method %s: want --drafts above 0", f.deployment.Draft.Method)
+		return usererr.Needs("--draft-method "+f.deployment.Draft.Method, "at least one draft token").
+			Remedy("Add their number, such as --drafts 2.")
 	}
 	name, owned := deploy.CutCount(f.settings.GPU)
 	if owned > 1 {
-		return fmt.Errorf("--gpu: %s: want the layout of one instance in place of a count, such as --gpu %q --tp %d", f.settings.GPU, name, owned)
+		return usererr.New("--gpu %s has a count, but latency show takes the layout of one instance", f.settings.GPU).
+			Remedy("Use a layout such as --gpu %q --tp %d.", name, owned)
 	}
 	f.settings.GPU = name
 	return f.settings.Validate()
@@ -186,7 +191,7 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 	s.blockSize = d.Engine.BlockSize
 	s.Findings = d.StartUp("")
 	if d.Shortage != nil {
-		s.Problem = d.Shortage.Error()
+		s.Problem = usererr.Of(d.Shortage).OneLine()
 	}
 	if short, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
 		s.Shortage = shortageOf(short)
@@ -284,7 +289,8 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 		m, err = strconv.ParseInt(second, 10, 32)
 	}
 	if err != nil || n < 1 || m < 0 {
-		return 0, 0, fmt.Errorf("%s %s: want N@M, whole numbers of tokens or requests", flag, text)
+		return 0, 0, usererr.Invalid(flag, text, "N or N@M in whole numbers, with N at least 1").
+			Remedy("Write --prefill 512@0 for 512 new tokens after 0 cached ones, or --decodes 32@1024 for 32 requests of 1024 tokens.")
 	}
 	return n, m, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -50,7 +51,8 @@ func (f *showFlags) step(m *roofline.Model) ([]pass, error) {
 		for part := range strings.SplitSeq(f.ranks[i], ",") {
 			kind, size, _ := strings.Cut(strings.TrimSpace(part), "=")
 			if kind != "prefill" && kind != "decodes" || f.addChunks(p, kind, size) != nil {
-				return nil, fmt.Errorf("--rank %s: want idle, or prefill=N@BEFORE and decodes=N@CONTEXT joined by commas", f.ranks[i])
+				return nil, usererr.Invalid("--rank", f.ranks[i], "idle, or prefill=N@BEFORE and decodes=N@CONTEXT joined by commas").
+					Remedy("Write it like --rank prefill=512@0,decodes=32@4096.")
 			}
 		}
 		r.Work, r.Tokens = f.ranks[i], p.PrefillNew+p.DecodeNew

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // validateFlags are the flags of `reprise latency validate`.
@@ -65,13 +65,14 @@ built-in formulas. --recorded simulates a logged run with the tables beside it.`
 
 func (f *validateFlags) run(cmd *cobra.Command) error {
 	if f.calibration != "auto" && f.calibration != "source" && f.calibration != "off" {
-		return fmt.Errorf("--calibration %s: want auto, source or off", f.calibration)
+		return usererr.Invalid("--calibration", f.calibration, "auto, source or off")
 	}
 	switch w := cmd.OutOrStdout(); {
 	case f.tables != nil:
 		return show(w, f.json, f.leaveOut, printTables)
 	case f.gpu != "":
-		return errors.New("--gpu: want --tables")
+		return usererr.Needs("--gpu", "--tables").Because("it names the GPU on which those kernels were measured").
+			Remedy("Add --tables FILE.csv, or remove --gpu.")
 	case f.recorded != nil:
 		return show(w, f.json, f.simulateRecorded, printRecorded)
 	}
@@ -122,7 +123,11 @@ func (f *validateFlags) cases() ([]*accuracy.Case, error) {
 	}
 	chosen := lists.Where(cases, func(c *accuracy.Case) bool { return c.Source == f.source })
 	if chosen == nil {
-		return nil, fmt.Errorf("--source %s: no such source in the data", f.source)
+		sources := map[string]bool{}
+		for _, c := range cases {
+			sources[c.Source] = true
+		}
+		return nil, usererr.Unknown("--source", "source", f.source, sortedKeys(sources))
 	}
 	return chosen, nil
 }

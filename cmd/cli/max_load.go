@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -37,10 +36,11 @@ func parseMax(cmd *cobra.Command) (maxFlag *pflag.Flag, maxKey string, err error
 
 		switch {
 		case flag.Annotations[maxAnnotation] == nil:
-			return nil, "", fmt.Errorf("--%s max: %s takes only a number. To find the highest load that meets an SLO, use %s",
-				flag.Name, cmd.Name(), sweepForMax(key))
+			return nil, "", usererr.New("--%s must be a number in reprise %s, but is max", flag.Name, cmd.Name()).
+				Remedy("To find the highest load that meets an SLO, use %s.", sweepForMax(key))
 		case maxFlag != nil:
-			return nil, "", fmt.Errorf("--%s: max: want max in only one of --%s and --%[1]s", flag.Name, maxFlag.Name)
+			return nil, "", usererr.Conflict("--"+flag.Name+" max", "--"+maxFlag.Name+" max").
+				Because("a search varies only one load").Remedy("Remove one of them.")
 		}
 		maxFlag = flag
 		maxKey = key
@@ -58,8 +58,8 @@ func suggestSweep(err error, args []string) error {
 	if err == nil || len(args) == 0 || args[0] != "capacity" {
 		return err
 	}
-	return fmt.Errorf("%w. To find how much load a fleet serves within an SLO, use %s or %s",
-		err, sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
+	return usererr.Of(err).Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
+		sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
 }
 
 // gridWithMax returns the axes of a sweep, in which --rate max stands for --vary rate=max.
@@ -80,11 +80,14 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 	return append(grid, axis), err
 }
 
+var errNothingVaries = usererr.New("the sweep has nothing to vary").
+	Remedy("Add --vary KEY=A,B, such as --vary rate=1,2,4, or --space FILE.")
+
 // refuseEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
 func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
 	base, err := f.base(cmd, args)
 	if err != nil || base.Written().SLA == nil {
-		return errors.New("nothing varies: give --vary KEY=A,B or --space FILE, or find the highest load with --slo and --rate max")
+		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", exampleSLOFlag)
 	}
 	return &emptyGridError{loadFlag: "--" + loadtest.Flag(loadKeyOf(&base.Written().Arrival))}
 }
@@ -106,7 +109,7 @@ func loadKeyOf(a *workload.Settings) string {
 type emptyGridError struct{ loadFlag string }
 
 func (e *emptyGridError) Error() string {
-	return "nothing varies: give --vary KEY=A,B or --space FILE, or find the highest load that meets the SLO"
+	return errNothingVaries.Remedy("Or find the highest load that meets the SLO").Error()
 }
 
 func (e *emptyGridError) Completions() []string { return []string{e.loadFlag + " " + sweep.Max} }

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/base/memory"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Of the memory that there is, the collector keeps the heap below one share, and live data may take another.
@@ -37,7 +37,10 @@ func guardMemory(a *aborter) (stop func()) {
 			metrics.Read(live)
 			if float64(live[0].Value.Uint64()) > liveShare*limit.Bytes {
 				a.dropFiles()
-				os.Exit(report(fmt.Errorf("the load does not fit in memory, of which %v: want a lower load, a fleet that keeps up with it, fewer trials at once, or the busiest part of the trace from reprise trace slice", limit), os.Stderr))
+				err := usererr.New("the load does not fit in memory, of which %v", limit).
+					Remedy("Lower the load, simulate a fleet that keeps up with it, or run fewer trials at once.").
+					Remedy("Or cut out the busiest part of the trace with reprise trace slice.")
+				os.Exit(report(err, os.Stderr))
 			}
 		}
 	}()

@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // editedFile is the file of --deployment-out. A hidden file beside it holds the checksum of the text that
@@ -53,26 +53,30 @@ func (e *editedFile) check(cmd *cobra.Command, f *runFlags) error {
 	info, err := os.Lstat(e.path)
 	exists := err == nil
 	folder, err := os.Stat(filepath.Dir(e.path))
-	var want string
 	switch {
 	case len(f.keys.deployments) == 0:
-		return errors.New(`--deployment-out: want --deployment as well; "reprise init" writes examples/deployments to start from`)
+		return usererr.Needs("--deployment-out", "a deployment to edit").
+			Remedy(`Add --deployment FILE. "reprise init" writes examples/deployments to start from.`)
 	case e.path == "" || e.path == "-":
-		want = "want a file, because the text keeps your secrets"
+		return usererr.Invalid("--deployment-out", e.path, "a file").
+			Remedy("Name a file. The edited deployment keeps your secrets, so it is never printed.")
 	case f.out != "" && isWithin(e.path, f.out):
-		want = "is inside --out: want another place, because the file keeps your secrets and results are passed on"
+		return usererr.New("--deployment-out %s cannot be inside --out", e.path).
+			Because("the file keeps your secrets, and results are passed on").
+			Remedy("Name a file outside %s.", f.out)
 	case err != nil || !folder.IsDir():
-		want = "its folder does not exist: want one that does"
+		return usererr.New("the folder of --deployment-out %s does not exist", e.path).
+			Remedy("Create the folder %s, or name a file in another one.", filepath.Dir(e.path))
 	case exists && !info.Mode().IsRegular():
-		want = "is not a regular file: want another name"
+		return usererr.New("--deployment-out %s is not a regular file", e.path).Remedy("Choose another name.")
 	case exists && !f.overwrite && !e.isOwn():
-		want = "exists, and is not as a search has left it: want another name, or --overwrite"
-	default:
-		e.before = input.StampOf(e.path)
-		e.inPlace = len(f.keys.deployments) == 1 && resolved(f.keys.deployments[0]) == resolved(e.path)
-		return nil
+		return usererr.New("the file %s already exists, and is not as a search has left it", e.path).
+			Remedy("Choose another --deployment-out, or add --overwrite.")
 	}
-	return fmt.Errorf("--deployment-out: %q: %s", e.path, want)
+
+	e.before = input.StampOf(e.path)
+	e.inPlace = len(f.keys.deployments) == 1 && resolved(f.keys.deployments[0]) == resolved(e.path)
+	return nil
 }
 
 // claim refuses a file that the search has read, unless it is edited in place. Otherwise it notes that an
@@ -119,10 +123,12 @@ func (e *editedFile) write(a *recommend.Answer) error {
 		return nil
 	}
 	if a.NotEdited != nil {
-		return fmt.Errorf("--deployment-out: %s was not written: %w; make the listed changes by hand", e.path, a.NotEdited)
+		return usererr.New("--deployment-out %s was not written: %w", e.path, a.NotEdited).
+			Remedy("Make the listed changes by hand.")
 	}
 	if e.before.Changed() {
-		return fmt.Errorf("--deployment-out: %s was not written, because it has changed during the search; make the listed changes by hand, or search again", e.path)
+		return usererr.New("--deployment-out %s was not written, because it has changed during the search", e.path).
+			Remedy("Make the listed changes by hand, or search again.")
 	}
 	set, err := draft.New(e.path)
 	if err != nil {
@@ -130,7 +136,7 @@ func (e *editedFile) write(a *recommend.Answer) error {
 	}
 	defer set.Discard()
 	if err := os.WriteFile(set.Path(), a.Edited, 0o600); err != nil {
-		return fmt.Errorf("--deployment-out: %s: %w", e.path, errors.Unwrap(err))
+		return usererr.New("--deployment-out %s cannot be written: %w", e.path, errors.Unwrap(err))
 	}
 	if err := set.Publish(e.path); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -44,7 +44,7 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	}
 	for _, gpu := range q.GPUs {
 		if _, err := q.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: invalid.At("--gpu", "%s: %w", gpu, err), Question: smallest.SizeOf(q.Base)}
+			return &footprint.Refusal{Cause: usererr.New("--gpu: %w", err).OfFlag("--gpu"), Question: smallest.SizeOf(q.Base)}
 		}
 	}
 	return nil
@@ -63,7 +63,8 @@ func (f *recommendFlags) onOwnGPUs(err error) error {
 func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) error {
 	for _, name := range []string{"out", "deployment-out", "fail-on", "attain", "window", "vary", "space", "also", "borders", "policy"} {
 		if cmd.Flags().Changed(name) {
-			return invalid.At("--"+name, "want traffic and --slo as well: a model alone is not enough to size a fleet")
+			return usererr.Needs("--"+name, "traffic and an SLO").Because("a model alone is not enough to size a fleet").
+				Remedy("Remove --%s, or add both: --input 1000 --output 200 --rate 2 %s", name, exampleSLOFlag)
 		}
 	}
 	b := f.question.Base
@@ -87,7 +88,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 		remarkOnFindings(cmd, slices.Concat(r.Findings.Of(metrics.Void), r.Findings.Of(metrics.Caution)))
 	}
 	if err == nil && !smallest.Fits(r) {
-		return &failure{regressed, errors.New("the server does not start on these GPUs")}
+		return &failure{regressed, usererr.New("the server does not start on these GPUs")}
 	}
 	return fail(err)
 }

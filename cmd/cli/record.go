@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/tokenize"
 )
@@ -102,49 +103,54 @@ func (f *recordFlags) addConversion(cmd *cobra.Command) {
 func (f *recordFlags) checkOut() error {
 	if f.routesDir != "" {
 		if info, err := os.Stat(f.routesDir); err != nil || !info.IsDir() {
-			return fmt.Errorf("--routes-dir: %s: want a folder", f.routesDir)
+			return usererr.Invalid("--routes-dir", f.routesDir, "a folder that exists")
 		}
 	}
-	if f.out == "" || f.out == "-" {
-		return errors.New("--out: want a file for the trace")
+	if f.out == "" {
+		return usererr.Missing("file for the trace").Remedy("Add one, such as --out calls.jsonl.")
+	}
+	if f.out == "-" {
+		return usererr.New("a recording cannot be written to standard output").Remedy("Name a file, such as --out calls.jsonl.")
 	}
 	if _, err := os.Stat(f.out); err == nil && !f.overwrite {
-		return fmt.Errorf("%s: exists: want a new name, or --overwrite", f.out)
+		return fileExistsError("--out", f.out)
 	}
 	return nil
 }
 
 // options validates the flags and converts them to recorder options.
-func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
+func (f *recordFlags) options(cmd *cobra.Command) (record.Options, error) {
 	o := record.Options{Journal: f.out + ".journal", Ask: f.ask, IDs: f.ids, Redact: f.redact,
 		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
 		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
 	if f.maxCallMiB < 1 || f.maxCallMiB > 255 {
-		return o, fmt.Errorf("--max-call-mib: %d: want a number from 1 to 255", f.maxCallMiB)
+		return o, usererr.Invalid("--max-call-mib", f.maxCallMiB, "from 1 to 255")
 	}
 	if linelog.InUse(o.Journal) {
-		return o, fmt.Errorf("%s: is being written by another recorder: want another --out", o.Journal)
+		return o, usererr.New("another recorder is writing %s", o.Journal).Remedy("Choose another --out.")
 	}
 	if !f.quiet {
-		o.Log = func(line string) { remark(stderr, line) }
+		o.Log = func(line string) { remark(cmd.ErrOrStderr(), line) }
 	}
 	if f.upstream == "" {
-		return o, errors.New("--upstream: want the URL of the server, such as http://localhost:8000")
+		return o, usererr.Missing("server to record").Remedy("Add its URL, such as --upstream http://localhost:8000")
 	}
-	if err := f.addSources(&o); err != nil {
+	if err := f.addSources(cmd, &o); err != nil {
 		return o, err
 	}
 	if err := f.checkOut(); err != nil {
 		return o, err
 	}
 	if _, err := os.Stat(o.Journal); err == nil {
-		return o, fmt.Errorf("%s: exists: an earlier recording was stopped; reprise record finish %[1]s --out FILE recovers its trace; then remove the journal", o.Journal)
+		return o, usererr.New("an earlier recording was stopped, and has left the journal %s", o.Journal).
+			Remedy("Recover its trace: reprise record finish %s --out FILE", o.Journal).
+			Remedy("Then remove the journal, or choose another --out.")
 	}
 	return o, nil
 }
 
 // addSources adds the server and the tokenizer to o, if they are given, and validates it.
-func (f *recordFlags) addSources(o *record.Options) (err error) {
+func (f *recordFlags) addSources(cmd *cobra.Command, o *record.Options) (err error) {
 	if f.tokenizer != "" {
 		o.Tokenizer, err = tokenize.Open(f.tokenizer)
 		if err != nil {
@@ -158,17 +164,14 @@ func (f *recordFlags) addSources(o *record.Options) (err error) {
 	f.upstream = dialect.Root(f.upstream)
 	o.Upstream, err = url.Parse(f.upstream)
 	if err != nil { // the error quotes parts of the URL
-		return fmt.Errorf("--upstream: %s: want a URL such as http://localhost:8000", human.URL(f.upstream))
+		return usererr.Invalid("--upstream", human.URL(f.upstream), "a URL such as http://localhost:8000")
 	}
-	if err := o.Validate(); err != nil {
-		return fmt.Errorf("--%w", err)
-	}
-	return nil
+	return byFlag(cmd.Flags(), o.Validate())
 }
 
 func (f *recordFlags) run(cmd *cobra.Command) error {
 	stderr := cmd.ErrOrStderr()
-	o, err := f.options(stderr)
+	o, err := f.options(cmd)
 	if err != nil {
 		return err
 	}
@@ -177,7 +180,9 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	if loopsBack(o.Upstream, listener) {
-		return errors.Join(fmt.Errorf("--upstream: %s: want the server: this is where the recorder itself listens (--listen)", human.URL(f.upstream)), listener.Close())
+		loop := usererr.New("--upstream %s is where the recorder itself listens", human.URL(f.upstream)).
+			Remedy("Give the URL of the model's server as --upstream, or choose another port with --listen.")
+		return errors.Join(loop, listener.Close())
 	}
 	tightenUmask(0o077)
 	collectEagerly()
@@ -201,9 +206,9 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	err = errors.Join(served, err)
 	if err != nil {
 		if lost := r.Counts().LostCalls; lost > 0 {
-			err = fmt.Errorf("%s could not be written: %w", human.Plural(lost, "call"), err)
+			err = usererr.New("%s could not be written: %w", human.Plural(lost, "call"), err)
 		}
-		return fail(fmt.Errorf("%w; what was recorded is in %s; reprise record finish %[2]s --out FILE recovers the trace", err, o.Journal))
+		return fail(usererr.Of(err).Remedy("Recover what was recorded: reprise record finish %s --out FILE", o.Journal))
 	}
 	f.printResult(stderr, result)
 	if !f.keepJournal && len(result.Incomplete) == 0 {

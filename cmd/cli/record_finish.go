@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -65,7 +66,7 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	stderr := cmd.ErrOrStderr()
-	if err := f.lookUp(ctx, stderr, journal); err != nil {
+	if err := f.lookUp(ctx, cmd, journal); err != nil {
 		return writingFailed(err)
 	}
 	result, err := f.writeTrace(ctx, stderr, journal, &abort)
@@ -77,12 +78,13 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 }
 
 // lookUp adds missing token ids to a journal, if there is a source for them.
-func (f *recordFlags) lookUp(ctx context.Context, stderr io.Writer, journal string) error {
+func (f *recordFlags) lookUp(ctx context.Context, cmd *cobra.Command, journal string) error {
+	stderr := cmd.ErrOrStderr()
 	if f.upstream == "" && f.tokenizer == "" {
 		return nil
 	}
 	o := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { remark(stderr, line) }}
-	if err := f.addSources(&o); err != nil {
+	if err := f.addSources(cmd, &o); err != nil {
 		return err
 	}
 	header := http.Header{}
@@ -180,26 +182,21 @@ func (f *recordFlags) tell(w io.Writer, line func() string) (stop func()) {
 
 // verdict returns an error if part of a recording is lost, or if it could not replace --out.
 func (f *recordFlags) verdict(stderr io.Writer, journal string, r *record.Result) error {
-	var lines []string
-	if r.Loss() {
-		lines = append(lines, "part of the recording is lost")
-	}
+	loss := usererr.New("part of the recording is lost")
 	if r.Waiting > 0 {
-		advice := fmt.Sprintf("%s can still get token ids: reprise record finish %s --out %s --overwrite, with --upstream URL or --tokenizer DIR",
+		remedy := fmt.Sprintf("%s can still get token ids: reprise record finish %s --out %s --overwrite, with --upstream URL or --tokenizer DIR",
 			human.Plural(r.Waiting, "call"), journal, f.out)
 		if r.Loss() {
-			lines = append(lines, advice)
+			loss = loss.Remedy("%s", remedy)
 		} else {
-			remark(stderr, advice)
+			remark(stderr, remedy)
 		}
 	}
-	if err := f.displaced(r); err != nil {
-		lines = append(lines, err.Error())
+
+	if !r.Loss() {
+		return f.displaced(r)
 	}
-	if lines == nil {
-		return nil
-	}
-	return fail(errors.New(strings.Join(lines, "; ")))
+	return fail(errors.Join(loss, f.displaced(r)))
 }
 
 // displaced returns an error if a recording went beside --out.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -83,7 +84,7 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 		remark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
 	}
 	if missed > 0 {
-		return fail(fmt.Errorf("%s not in the recording", human.Plural(missed, "call")))
+		return fail(usererr.New("the recording had no answer for %s", human.Plural(missed, "call")))
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -34,7 +34,13 @@ func checkNoInput(cmd *cobra.Command, flag, path string) error {
 }
 
 func isInput(flag, path string) error {
-	return fmt.Errorf("--%s: %s: is an input of this command: want another file", flag, path)
+	return usererr.New("--%s cannot replace %s, because it is an input of this command", flag, path).
+		Remedy("Choose another --%s.", flag)
+}
+
+// fileExistsError refuses the file of an output flag that --overwrite would replace.
+func fileExistsError(flag, path string) error {
+	return usererr.New("the file %s already exists", path).Remedy("Choose another %s, or add --overwrite.", flag)
 }
 
 // namedInputs returns the words of a command line that may name files, apart from the values of one flag.
@@ -84,7 +90,7 @@ func checkFitOutput(path string) error {
 		_, err = fit.ReadCard(path, text)
 	}
 	if err != nil {
-		return fmt.Errorf("--out: %s: exists, and is not from reprise fit: want another name", path)
+		return usererr.New("the file %s already exists, and is not from reprise fit", path).Remedy("Choose another --out.")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -19,7 +20,7 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			dir = filepath.Dir(dir)
 		}
 		if first := firstOfSeveralReplays(dir); first != "" {
-			return fmt.Errorf("%s holds several replays; give one of them, such as %s", dir, first)
+			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
 
 		prediction := filepath.Join(dir, rundir.PredictionFolder)

@@ -3,11 +3,11 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -54,11 +54,13 @@ func (f *replayFlags) verdict(r *live.Result) error {
 		}
 		outage = cmp.Or(outage, one.Outage())
 	}
+
+	const remedy = "To exit with 0 all the same, add --allow-unfaithful."
 	switch {
 	case r.Faithful() || f.allow:
 		return nil
 	case outage != nil:
-		return fail(fmt.Errorf("%w; the run is not faithful, and its results cover only the other calls (--allow-unfaithful exits with 0)", outage))
+		return fail(usererr.New("the run is not faithful: %w", outage).Remedy(remedy))
 	}
-	return fail(errors.New("the run is not faithful: calls failed or differ from the recording (--allow-unfaithful exits with 0)"))
+	return fail(usererr.New("the run is not faithful, because calls failed or differ from the recording").Remedy(remedy))
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/run/policy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -33,7 +33,7 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 		return err
 	}
 	if flags.Changed("router") && f.settings.Router.Mode != routing.Program {
-		return errors.New("--router: want no --policy: the program is the router")
+		return usererr.Conflict("--router", "--policy").Because("the program is the router").Remedy("Remove one of them.")
 	}
 
 	program, err := policy.Describe(f.policy.Command, f.policy.Timeout)
@@ -62,7 +62,7 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 		reading.SetBy("--router-set", argument)
 		key, _, _ := strings.Cut(argument, "=")
 		if v, ok := keys.Lookup(&section, key); ok && v.CanFloat() && !(math.Abs(v.Float()) <= math.MaxFloat64) {
-			return fmt.Errorf("--router-set: %s: %v: want a finite number", key, v.Float())
+			return usererr.Invalid("--router-set "+key, v.Float(), "a finite number")
 		}
 	}
 	f.settings.Policy = section.Policy
@@ -72,10 +72,13 @@ func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 // checkPolicyFlags checks --policy and --policy-timeout, which simulations have too.
 func checkPolicyFlags(flags *pflag.FlagSet, p config.PolicyCommand) error {
 	if flags.Changed("policy") && strings.TrimSpace(p.Command) == "" {
-		return fmt.Errorf("--policy: %q: want a command", p.Command)
+		return usererr.Invalid("--policy", p.Command, "a command such as 'python3 router.py'")
 	}
-	if flags.Changed("policy-timeout") && (p.Timeout <= 0 || p.Command == "") {
-		return fmt.Errorf("--policy-timeout: %v: want a time above 0, and --policy", p.Timeout)
+	if flags.Changed("policy-timeout") && p.Command == "" {
+		return usererr.Needs("--policy-timeout", "--policy").Remedy("Add --policy COMMAND, or remove --policy-timeout.")
+	}
+	if flags.Changed("policy-timeout") && p.Timeout <= 0 {
+		return usererr.Invalid("--policy-timeout", p.Timeout, "a time above 0, such as 10s")
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -31,7 +32,7 @@ func (f *replayFlags) recordingFolder(predict work.Predictor) work.Predictor {
 	return func(ctx context.Context, spec work.Spec, dir, finalDir string) error {
 		if err := predict(ctx, spec, dir, finalDir); err != nil {
 			// The error already names its keys and flags, so it is not wrapped.
-			return fmt.Errorf("the fleet cannot be simulated for the prediction: %v", err)
+			return usererr.New("the fleet cannot be simulated for the prediction: %v", err)
 		}
 		f.predictedDir = dir
 		return nil
@@ -46,10 +47,12 @@ func (f *replayFlags) checkTargets() error {
 	case targets <= 1:
 		return nil
 	case len(pools) > 1:
-		return fmt.Errorf("--target names %d servers, but the fleet has %d pools, between which a client cannot route; give only the URL of its gateway", targets, len(pools))
+		return usererr.New("--target names %d servers, but the fleet has %d pools, between which a client cannot route",
+			targets, len(pools)).Remedy("Give only the URL of its gateway.")
 	case targets != pools[0].Instances:
-		return fmt.Errorf("--target names %d servers, but the fleet has %s; name each of them or only their gateway, or add %s",
-			targets, human.Plural(pools[0].Instances, "instance"), f.flagsForPart(targets, pools[0].Instances))
+		instances := pools[0].Instances
+		return usererr.New("--target names %d servers, but the fleet has %s", targets, human.Plural(instances, "instance")).
+			Remedy("Name each of them or only their gateway, or add %s", f.flagsForPart(targets, instances))
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/serve"
 	"github.com/reprise-sim/reprise/simulate"
@@ -85,23 +86,24 @@ Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.
 }
 
 func (f *serveFlags) check(cmd *cobra.Command) error {
+	const addEvents = "Add an address for the events, such as --kv-events tcp://127.0.0.1:5557"
 	switch {
 	case f.out == "" && cmd.Flags().Changed("out"):
-		return errors.New("--out: \"\": want a folder")
+		return usererr.Invalid("--out", f.out, "a folder")
 	case f.model == "":
-		return errors.New("--model: \"\": want a name")
+		return usererr.Invalid("--model", f.model, "a name")
 	case !(f.speed >= 0 && f.speed <= 1e6):
-		return fmt.Errorf("--speed: %v: want a number from 0 to 1e6", f.speed)
+		return usererr.Invalid("--speed", f.speed, "from 0 to 1,000,000")
 	case f.output < 1:
-		return fmt.Errorf("--output-tokens: %d: want at least 1", f.output)
+		return usererr.Invalid("--output-tokens", f.output, "at least 1")
 	case f.vocabulary < 0 || f.vocabulary > 1<<31:
-		return fmt.Errorf("--vocabulary: %d: want a number of token ids, or 0", f.vocabulary)
+		return usererr.Invalid("--vocabulary", f.vocabulary, "a number of token ids up to 2,147,483,648, or 0 for the tokenizer's")
 	case f.replay != "" && f.events == "":
-		return errors.New("--kv-events-replay: want --kv-events, too")
+		return usererr.Needs("--kv-events-replay", "--kv-events").Remedy(addEvents)
 	case f.topic != "" && f.events == "":
-		return errors.New("--kv-events-topic: want --kv-events, too")
+		return usererr.Needs("--kv-events-topic", "--kv-events").Remedy(addEvents)
 	case f.until < 0:
-		return fmt.Errorf("--for: %v: want a time, or 0", f.until)
+		return usererr.Invalid("--for", f.until, "a time such as 30s, or 0 for no limit")
 	}
 	return nil
 }
@@ -113,7 +115,7 @@ const byteTokens = 1 << 8
 func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	if f.tokenizer == "" {
 		if f.vocabulary != 0 && f.vocabulary < byteTokens {
-			return nil, fmt.Errorf("--vocabulary: %d: want at least %d, a token for each byte", f.vocabulary, byteTokens)
+			return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least %d, a token for each byte", byteTokens))
 		}
 		return serve.Bytes{}, nil
 	}
@@ -122,9 +124,10 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	case err != nil:
 		return nil, fmt.Errorf("--tokenizer: %w", err)
 	case len(m.Words()) == 0:
-		return nil, fmt.Errorf("--tokenizer: %s: no token to make up outputs from: want one whose text has its id", f.tokenizer)
+		return nil, usererr.New("--tokenizer %s has no token to make up outputs from", f.tokenizer).
+			Because("no token's text encodes to its own id").Remedy("Choose another tokenizer, or remove --tokenizer.")
 	case f.vocabulary != 0 && f.vocabulary < m.Vocabulary():
-		return nil, fmt.Errorf("--vocabulary: %d: want at least the %d ids of the tokenizer", f.vocabulary, m.Vocabulary())
+		return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least the %d ids of the tokenizer", m.Vocabulary()))
 	}
 	return m, nil
 }
@@ -176,11 +179,16 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 		return suggestOverwrite(err)
 	}
 	if f.events != "" && v.Changes() {
-		return errors.Join(errors.New("--kv-events: want no cluster.scaling and no cluster.faults: each instance has a fixed port"), v.Abort())
+		conflict := usererr.Conflict("--kv-events", "cluster.scaling or cluster.faults").Because("each instance has a fixed port").
+			Remedy("Remove those sections, or remove --kv-events.")
+		return errors.Join(conflict, v.Abort())
 	}
 	for _, p := range c.Plan().Pools {
 		if f.events != "" && p.Engine.BlockSize != v.Engine().BlockSize {
-			return errors.Join(errors.New("--kv-events: want the same engine.block_size and engine.decode_context_parallel_size in all pools: the events have one size of block"), v.Abort())
+			conflict := usererr.New("--kv-events needs one size of block, but the pools have blocks of %d and %d tokens",
+				v.Engine().BlockSize, p.Engine.BlockSize).
+				Remedy("Give all pools the same engine.block_size and engine.decode_context_parallel_size, or remove --kv-events.")
+			return errors.Join(conflict, v.Abort())
 		}
 	}
 	events, err = f.publisher(cmd.Context(), v.Ranks(), v.Engine().BlockSize)

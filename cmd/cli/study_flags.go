@@ -28,7 +28,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -68,30 +68,33 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 	cmd.Flags().Func("jobs", "run `N` simulations at once (default: one for each core)", func(text string) (err error) {
 		*jobs, err = strconv.Atoi(text)
 		if err != nil || *jobs < 1 || *jobs > maxJobs {
-			return fmt.Errorf("want a number from 1 to %d", maxJobs)
+			return usererr.Invalid(usererr.This, text, "a whole number from 1 to "+human.Count(maxJobs))
 		}
 		return nil
 	})
 }
 
+// exampleSLOFlag is what remedies offer where an SLO is missing.
+const exampleSLOFlag = "--slo 'ttft<=2s,tpot<=50ms'"
+
 // addAttain adds --attain, which sets *share.
 func addAttain(cmd *cobra.Command, share *float64, of string) {
 	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("attain", "`share` of "+of+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
-		*share, err = parseShare(text)
+		*share, err = parseShare("--attain", text)
 		return err
 	})
 }
 
-// parseShare reads 99%, 99 or 0.99.
-func parseShare(text string) (float64, error) {
+// parseShare reads the value of a flag: 99%, 99 or 0.99.
+func parseShare(flag, text string) (float64, error) {
 	number, percent := strings.CutSuffix(text, "%")
 	share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if percent || share > 1 {
 		share /= 100
 	}
 	if err != nil || !(share > 0 && share <= 1) {
-		return 0, errors.New("want a share above 0 and at most 100%, such as 99% or 0.99")
+		return 0, usererr.Invalid(flag, text, "a share above 0 and at most 100%, written like 99% or 0.99")
 	}
 	return math.Round(share*1e12) / 1e12, nil // 99.9 ÷ 100 is not 0.999
 }
@@ -99,7 +102,7 @@ func parseShare(text string) (float64, error) {
 func (f *studyFlags) target(cmd *cobra.Command) (t study.Target, err error) {
 	if cmd.Flags().Changed("window") {
 		if f.window < time.Millisecond {
-			return t, invalid.At("--window", "%v: want a duration of at least 1ms, such as 15m", f.window)
+			return t, usererr.Invalid("--window", f.window, "a time of at least 1ms, such as 15m")
 		}
 		t.WindowMs = new(ms(f.window))
 	}
@@ -112,7 +115,7 @@ func (f *studyFlags) grid(cmd *cobra.Command) (g sweep.Grid, err error) {
 	if cmd.Flags().Changed("space") {
 		g, err = config.ReadAxes(f.space)
 		if err != nil {
-			return nil, invalid.At("--space", "%w", err)
+			return nil, usererr.New("--space: %w", err).OfFlag("--space")
 		}
 	}
 	for _, argument := range f.vary {
@@ -187,11 +190,11 @@ func (f *studyFlags) lab(cmd *cobra.Command, files, gpus []string) (*sweep.Lab, 
 		name, text, _ := strings.Cut(item, "=")
 		usd, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(text), "$"), 64)
 		if err != nil || !(usd > 0 && usd <= 1e9) {
-			return nil, nil, invalid.At("--price", "%s: want GPU=PRICE with a price above 0, such as h100-sxm=2.50", item)
+			return nil, nil, usererr.Invalid("--price", item, "GPU=PRICE with a price above 0, such as h100-sxm=2.50")
 		}
 		gpu, err := pricedGPU(strings.TrimSpace(name), gpus)
 		if err != nil {
-			return nil, nil, invalid.At("--price", "%s: %w", name, err)
+			return nil, nil, usererr.New("--price: %w", err).OfFlag("--price")
 		}
 		lab.Prices[gpu] = usd
 	}
@@ -307,7 +310,7 @@ func (f *studyFlags) ended(stderr io.Writer, err error) error {
 		remark(stderr, "interrupted: "+f.kept())
 		return errInterrupted
 	}
-	return fail(fmt.Errorf("%w; %s", err, f.kept()))
+	return fail(usererr.Of(err).Remedy("%s", human.Sentence(f.kept())))
 }
 
 // jsonOf returns what printJSON prints.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/sheet"
@@ -63,7 +63,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 // requireFiles requires at least one file argument.
 func requireFiles(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return fmt.Errorf("no file: want a trace file\nSee: %s --help", cmd.CommandPath())
+		return usererr.Missing("trace file").Remedy("Name one: %s", cmd.UseLine())
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,7 @@ func (f *outputFlags) checkFree() error {
 	}
 	for _, path := range []string{f.out, f.out + record.CallsSuffix} {
 		if _, err := os.Stat(path); err == nil {
-			return fmt.Errorf("%s: exists: want a new name, or --overwrite", path)
+			return fileExistsError("--out", path)
 		}
 	}
 	return nil

@@ -2,10 +2,10 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -37,15 +37,20 @@ func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path strin
 
 // takeExperts opens the recording of --experts-from, and checks that it has the experts of every call of t.
 func (f *outputFlags) takeExperts(path string, t trace.Trace) error {
-	if f.out == "-" || f.to != trace.Native {
-		return errors.New("--experts-from: want --out with a file in the native format, since no other keeps expert ids")
+	if f.to != trace.Native {
+		return usererr.Conflict("--experts-from", "--to "+f.to).Because("only the native format keeps expert ids").
+			Remedy("Remove --to.")
+	}
+	if f.out == "-" {
+		return usererr.Needs("--experts-from", "an output file").Because("the expert ids are written beside it").
+			Remedy("Add --out FILE.")
 	}
 	recording, err := formats.Open([]string{path}, formats.Options{})
 	if err == nil {
 		f.routes, err = moe.OpenRoutes(recording, t)
 	}
 	if err != nil {
-		return fmt.Errorf("--experts-from: %s: %w", path, err)
+		return usererr.New("--experts-from %s cannot be used: %w", path, err)
 	}
 	return nil
 }

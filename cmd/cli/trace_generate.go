@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/internal/traces/servegen"
@@ -124,7 +125,7 @@ func (f *generateFlags) sizeImages(cmd *cobra.Command) error {
 	}
 	size, valid := imagesize.Parse(f.imageSize)
 	if !valid {
-		return fmt.Errorf("--image-size: %q: want %s", f.imageSize, imagesize.Want)
+		return usererr.Invalid("--image-size", f.imageSize, imagesize.Want)
 	}
 	tokens := size.In(arch.Vision{}.ImageTokens)
 	if size.Tokens == 0 {
@@ -166,19 +167,21 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 	flags := cmd.Flags()
 	for _, name := range []string{"spec", "set", "turns"} {
 		if flags.Changed(name) {
-			return nil, fmt.Errorf("--%s: does not apply with --cached, from which the conversations follow", name)
+			return nil, usererr.Conflict("--"+name, "--cached").Because("the conversations follow from the cached share").
+				Remedy("Remove one of them.")
 		}
 	}
 	for _, name := range []string{"input", "output", "rate"} {
 		if !flags.Changed(name) {
-			return nil, fmt.Errorf("--%s: not set: want it with --cached", name)
+			return nil, usererr.Needs("--cached", "--"+name).
+				Remedy("Give both lengths and the rate, such as --input 1000 --output 200 --rate 2.")
 		}
 	}
 	share, percent := setting.UnitOf("cached").Parse(f.cached)
 	if number, err := strconv.ParseFloat(f.cached, 64); err == nil {
 		share = number
 	} else if !percent {
-		return nil, fmt.Errorf("--cached: %q: want a share such as 60%% or 0.6", f.cached)
+		return nil, usererr.Invalid("--cached", f.cached, "a share such as 60% or 0.6")
 	}
 	traffic := assumed.Traffic{
 		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share,
@@ -208,7 +211,8 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, clients []string, spec synth.Spec) error {
 	for _, name := range []string{"spec", "set", "rate", "input", "output", "turns", "think-ms", "cached", "images", "image-size"} {
 		if cmd.Flags().Changed(name) {
-			return fmt.Errorf("--%s: does not apply with --servegen, whose files set arrivals and lengths", name)
+			return usererr.Conflict("--"+name, "--servegen").Because("ServeGen's files set the arrivals and the lengths").
+				Remedy("Remove --%s.", name)
 		}
 	}
 	t, err := servegen.New(clients, uint64(spec.Seed))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -74,7 +75,7 @@ func (f *infoFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, error
 func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	for _, n := range f.caches {
 		if n < 1 {
-			return fmt.Errorf("--cache-blocks: %d: want sizes above 0", n)
+			return usererr.Invalid("--cache-blocks", n, "at least 1")
 		}
 	}
 	_, stop := whilePreparing(cmd.Context())

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
@@ -39,7 +39,7 @@ func (f *cacheFlags) add(cmd *cobra.Command) {
 // load reads the configuration and returns how it reads the trace, or nil if there is none.
 func (f *cacheFlags) load(cmd *cobra.Command, paths []string) (*config.Trace, error) {
 	if f.order != "" && f.order != stats.ByTask && f.order != stats.ByTime {
-		return nil, fmt.Errorf("--order: %s: want task or time", f.order)
+		return nil, usererr.Invalid("--order", f.order, "task or time")
 	}
 	if f.sources.File == "" && f.sources.Set == nil {
 		return nil, nil
@@ -131,11 +131,13 @@ func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 		return nil
 	}
 	if s == nil {
-		return errors.New("--cache-curve: the trace does not say what its prompts share: want block ids, token ids or kept prefixes")
+		return usererr.New("--cache-curve needs to know what the prompts share, but the trace does not say").
+			Remedy("Use a trace with block ids, token ids or kept prefixes, or remove --cache-curve.")
 	}
 	if info, err := os.Stat(f.curve); err == nil && info.Size() > 0 {
 		if old, _ := os.ReadFile(f.curve); !bytes.HasPrefix(old, []byte(firstColumns)) {
-			return fmt.Errorf("%s: exists and is not a cache curve: want a new name", f.curve)
+			return usererr.New("the file %s already exists, and is not a cache curve", f.curve).
+				Remedy("Choose another --cache-curve.")
 		}
 	}
 	points := s.Curve.Bends(0.0001)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -29,10 +29,10 @@ tokenizer; --ids file keeps them apart.`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if origin != "first" && origin != "recorded" {
-				return fmt.Errorf("--origin: %s: want first or recorded", origin)
+				return usererr.Invalid("--origin", origin, "first or recorded")
 			}
 			if ids != formats.Auto && ids != trace.IDsFile {
-				return fmt.Errorf("--ids: %s: want auto or file", ids)
+				return usererr.Invalid("--ids", ids, "auto or file")
 			}
 			writing, stop := whilePreparing(cmd.Context())
 			defer stop()

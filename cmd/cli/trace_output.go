@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -51,9 +52,10 @@ func (f *outputFlags) create(stdout io.Writer, path string, h trace.Header) (tra
 	format, ok := writers()[f.to]
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("--to: %s: want one of %s", f.to, strings.Join(sortedKeys(writers()), ", "))
+		return nil, usererr.Unknown("--to", "format", f.to, sortedKeys(writers()))
 	case h.TextOnly && f.to != trace.Native && !strings.HasPrefix(f.to, "aiperf"):
-		return nil, fmt.Errorf("--to: %s needs token counts, and the trace has only text: name a tokenizer (--tokenizer)", f.to)
+		return nil, usererr.New("--to %s needs token counts, but the trace has only text", f.to).
+			Remedy("Add --tokenizer DIR, the folder with the model's tokenizer.json.")
 	case f.out == "-":
 		return format.Write(stdout, h)
 	}
@@ -164,7 +166,8 @@ type strictSink struct {
 func (s strictSink) Write(t *trace.Task) error {
 	err := s.lossySink.Write(t)
 	if lost := s.LeftOut(); err == nil && len(lost) > 0 {
-		return fmt.Errorf("%w: node %q: %s cannot hold %s", errStrict, s.FirstLoss(), s.format, lost[0].Reason)
+		return usererr.New("%s cannot hold %s of the node %q, and %w allows no loss", s.format, lost[0].Reason, s.FirstLoss(), errStrict).
+			Remedy("Choose another --to, or remove --strict to leave that out.")
 	}
 	return err
 }

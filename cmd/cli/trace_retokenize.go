@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/retokenize"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live"
@@ -54,15 +54,15 @@ func (f *retokenizeFlags) check() error {
 	_, badDate := time.Parse(time.DateOnly, f.date)
 	switch {
 	case f.in.settings.Tokenizer == "":
-		return errors.New("--tokenizer: not given: want the folder of the target model, with its tokenizer.json")
+		return usererr.Missing("tokenizer").Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.")
 	case f.onRefused != live.Refuse && f.onRefused != live.Reject:
-		return fmt.Errorf("--on-refused: %s: want refuse or reject", f.onRefused)
+		return usererr.Invalid("--on-refused", f.onRefused, "refuse or reject")
 	case f.context < 0:
-		return fmt.Errorf("--context: %d: want at least 0", f.context)
+		return usererr.Invalid("--context", f.context, "at least 0")
 	case f.date != "" && badDate != nil:
-		return fmt.Errorf("--date: %s: want a day such as 2026-03-31", f.date)
+		return usererr.Invalid("--date", f.date, "a day such as 2026-03-31")
 	case f.json && f.out.out == "-":
-		return errors.New("--json: standard output has the trace: want --out FILE")
+		return usererr.Needs("--json", "a file for the trace").Because("both would go to standard output").Remedy("Add --out FILE.")
 	}
 	return nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -47,7 +49,7 @@ alone (the default routing curve) and from uniform routing.`,
 
 func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	if _, err := os.Stat(f.profile); err == nil && !f.overwrite {
-		return fmt.Errorf("%s: exists: want a new name, or --overwrite", f.profile)
+		return fileExistsError("--profile", f.profile)
 	}
 	t, err := f.in.open(cmd, args)
 	if err != nil {
@@ -58,18 +60,20 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if r == nil && input.Exists(experts.Find(args[0])) {
-		return fmt.Errorf("%s: no expert ids: it marks every position in %s as unknown: want a new recording", args[0], experts.Find(args[0]))
+		return usererr.New("%s has no expert ids, because it marks every position in %s as unknown", args[0], experts.Find(args[0])).
+			Remedy("Make a new recording with reprise record.")
 	}
 	if r == nil {
-		return fmt.Errorf("%s: no expert ids: want %s beside it, as reprise record writes it", args[0], experts.Path(args[0]))
+		return usererr.New("%s has no expert ids, because %s is missing", args[0], experts.Path(args[0])).
+			Remedy("Put that file beside the trace. reprise record writes it if the server returns its routed experts.")
 	}
 	defer r.Close()
 	if f.experts != 0 && (f.experts < r.Experts || f.experts >= experts.Hole) {
-		return fmt.Errorf("--experts: %d: want %d to %d", f.experts, r.Experts, experts.Hole-1)
+		return usererr.Invalid("--experts", f.experts, fmt.Sprintf("from %d to %s", r.Experts, human.Count(float64(experts.Hole-1))))
 	}
 	r.Experts = max(r.Experts, f.experts)
 	if f.ranks < 1 || f.ranks > r.Experts {
-		return fmt.Errorf("--ranks: %d: want 1 to %d, the number of experts", f.ranks, r.Experts)
+		return usererr.Invalid("--ranks", f.ranks, fmt.Sprintf("from 1 to %d, the number of experts", r.Experts))
 	}
 	batches, err := r.Batches(f.ranks)
 	if err != nil {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -30,7 +30,7 @@ func (f *drawFlags) add(cmd *cobra.Command) {
 
 func (f *drawFlags) load(t trace.Trace) (pool *transform.Pool, blockMs float64, err error) {
 	if f.block < 0 {
-		return nil, 0, fmt.Errorf("--block: %v: want a duration above 0", f.block)
+		return nil, 0, usererr.Invalid("--block", f.block, "a time above 0")
 	}
 	pool, err = transform.Load(t)
 	return pool, f.block.Seconds() * 1000, err
@@ -58,7 +58,7 @@ without a session form a conversation if their prompts continue each other.
 				return err
 			}
 			if by != "copies" && by != "rate" && by != "prefix" {
-				return fmt.Errorf("--by: %s: want copies, rate or prefix", by)
+				return usererr.Invalid("--by", by, "copies, rate or prefix")
 			}
 			return f.run(cmd, files, func(t trace.Trace) (trace.Source, error) {
 				switch by {
@@ -94,5 +94,6 @@ func cutFactor(args []string) (factor float64, files []string, err error) {
 			return factor, slices.Concat(args[:i], args[i+1:]), nil
 		}
 	}
-	return 0, nil, fmt.Errorf("%s: want a factor above 0 and a trace, as in: reprise trace scale 2 FILE", strings.Join(args, " "))
+	return 0, nil, usererr.Invalid("the input", strings.Join(args, " "), "a factor above 0 and a trace").
+		Remedy("Give both, as in: reprise trace scale 2 FILE")
 }

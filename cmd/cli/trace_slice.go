@@ -1,13 +1,14 @@
 package cli
 
 import (
-	"fmt"
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
@@ -54,13 +55,13 @@ They keep their times, and stay whole unless --calls cuts the last one.`,
 func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case f.offset < 0:
-		return fmt.Errorf("--offset: %d: want 0 or more", f.offset)
+		return usererr.Invalid("--offset", f.offset, "at least 0")
 	case f.tasks < 0:
-		return fmt.Errorf("--tasks: %d: want 0 or more", f.tasks)
+		return usererr.Invalid("--tasks", f.tasks, "at least 0")
 	case f.calls < 0:
-		return fmt.Errorf("--calls: %d: want 0 or more", f.calls)
+		return usererr.Invalid("--calls", f.calls, "at least 0")
 	case !(f.fromMs < f.toMs):
-		return fmt.Errorf("--from-ms, --to-ms: %v, %v: want a window that begins before it ends", f.fromMs, f.toMs)
+		return usererr.Invalid("--from-ms", f.fromMs, "less than --to-ms "+strconv.FormatFloat(f.toMs, 'f', -1, 64))
 	}
 	writing, stop := whilePreparing(cmd.Context())
 	defer stop()

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -21,7 +21,7 @@ type tableErrors struct {
 // leaveOut returns the leave-one-out errors of each --tables file.
 func (f *validateFlags) leaveOut() ([]tableErrors, error) {
 	if f.gpu == "" {
-		return nil, errors.New("--tables: want --gpu, the GPU that they were measured on")
+		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").Remedy("Add it, such as --gpu h100-sxm.")
 	}
 	g, err := predict.GPU(f.gpu)
 	if err != nil {
