@@ -83,5 +83,14 @@ func (f *replayFlags) fitAdvice(dir string) string {
 	if pools := f.config.Plan().Pools; len(pools) == 1 && pools[0].Instances > len(f.settings.Targets) {
 		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit asks what a single target stood for
 	}
-	return command + " --out " + servercmd.Quote(filepath.Join(dir, "fitted.json"))
+	return command + " --out " + servercmd.Quote(fittedFileBeside(dir))
+}
+
+// fittedFileBeside names the file for a run's correction. Inside the run's folder, it would make --overwrite refuse that folder.
+func fittedFileBeside(dir string) string {
+	dir = filepath.Clean(dir)
+	if name := filepath.Base(dir); name == "." || name == ".." {
+		return filepath.Join(dir, "..", defaultFitFile)
+	}
+	return dir + "-" + defaultFitFile
 }

@@ -127,8 +127,22 @@ func TestARecommendationWithPoolsIsReplayedAndFitted(t *testing.T) {
 	fitted := terminalOutput(t, dir, printedCommand(replayed, "fit"))
 	expect.Says(t, "fit", fitted, "of 20 requests*predicted now")
 	expect.Equal(t, "the fit lists unread columns", strings.Contains(fitted, "not read"), false)
-	terminalOutput(t, dir, "simulate fleet --fitted measured/fitted.json")
+	terminalOutput(t, dir, "simulate fleet --fitted measured-fitted.json")
 
 	compared := terminalOutput(t, dir, "compare measured/prediction measured")
 	expect.Says(t, "comparison", compared, "a replay does not record its GPUs")
+
+	repeated := terminalOutput(t, dir, replay+" --max-lag 1h --limit 2 --out measured --overwrite")
+	expect.Says(t, "replay over the fitted run", repeated, "2 matched in length")
+}
+
+func TestTheCorrectionOfAReplayIsNamedOutsideItsFolder(t *testing.T) {
+	for dir, want := range map[string]string{
+		"measured":   "measured-fitted.json",
+		"runs/live/": "runs/live-fitted.json",
+		".":          "../fitted.json",
+		"..":         "../../fitted.json",
+	} {
+		expect.Equal(t, dir, fittedFileBeside(dir), want)
+	}
 }
