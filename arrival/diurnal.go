@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -14,8 +15,8 @@ func init() {
 		takes: []string{"amplitude", "period_s"},
 		make: func(s ProcessSettings, p *setting.Problems) Process {
 			amplitude, period := *cmp.Or(s.Amplitude, new(0.5)), *cmp.Or(s.PeriodS, new(86_400.0))
-			p.Check(amplitude >= 0 && amplitude <= 1, "amplitude", amplitude, "a share of the rate, from 0 to 1")
-			p.Check(period >= 1, "period_s", period, "a number of seconds, at least 1")
+			invalid.CheckFraction(p, amplitude >= 0 && amplitude <= 1, "amplitude", amplitude, "of the mean rate from 0 to 1")
+			p.Check(period >= 1, "period_s", period, "at least 1 second")
 			return Diurnal{PerSecond: rate(s, p), Amplitude: amplitude, PeriodMs: 1000 * period}
 		},
 	}

@@ -2,9 +2,10 @@ package arrival
 
 import (
 	"fmt"
-	"math"
 	"sort"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -15,9 +16,7 @@ func init() {
 		takes: []string{"weights", "min", "max"},
 		make: func(s DistributionSettings, p *setting.Problems) Distribution {
 			e, err := NewEmpirical(s.Values, s.Weights)
-			for _, wrong := range setting.All(err) {
-				p.Check(false, wrong.Field, wrong.Value, wrong.Want)
-			}
+			p.Add(err)
 			return clip(e, s, p)
 		},
 	}
@@ -37,20 +36,29 @@ type Empirical struct {
 // and non-negative. Nil weights mean equal probabilities.
 func NewEmpirical(values, weights []float64) (*Empirical, error) {
 	var p setting.Problems
-	p.Check(len(values) > 0, "values", "an empty list", "at least one number")
+	if len(values) == 0 {
+		p.Add(invalid.Setting("values", "an empty list", usererr.Invalid(usererr.This, "", "a list of at least one number")))
+	}
 	for i, v := range values {
 		p.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
 	}
 	e := &Empirical{values: values}
 	if weights != nil {
-		p.Check(len(weights) == len(values), "weights", fmt.Sprintf("%d numbers", len(weights)), fmt.Sprintf("%d, one for each value", len(values)))
+		if len(weights) != len(values) {
+			mismatch := usererr.New("%s must have one number for each value, but has %d for %d", usererr.This, len(weights), len(values))
+			p.Add(invalid.Setting("weights", fmt.Sprintf("%d numbers", len(weights)), mismatch))
+		}
+
 		sum := 0.0
 		for i, w := range weights {
 			p.Check(notNegative(w), fmt.Sprintf("weights.%d", i), w, wantNotNegative)
 			sum += w
 			e.upTo = append(e.upTo, sum)
 		}
-		p.Check(sum > 0 && sum <= math.MaxFloat64, "weights", fmt.Sprintf("sum %v", sum), "a finite sum above 0")
+		if sum == 0 || !notNegative(sum) {
+			wrongSum := usererr.Invalid(usererr.Words("the sum of %s", usererr.This), sum, "a finite number above 0")
+			p.Add(invalid.Setting("weights", fmt.Sprintf("sum %v", sum), wrongSum))
+		}
 	}
 	if err := p.Err(); err != nil {
 		return nil, err

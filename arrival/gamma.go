@@ -1,6 +1,10 @@
 package arrival
 
-import "github.com/reprise-sim/reprise/setting"
+import (
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/setting"
+)
 
 func init() {
 	processes["gamma"] = kind[ProcessSettings, Process]{
@@ -15,15 +19,20 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 	g := Gamma{PerSecond: rate(s, p)}
 	switch {
 	case s.Smoothness != nil && s.CV != nil:
-		p.Check(false, "cv", *s.CV, "nothing when smoothness (1/cv²) is set")
+		conflict := usererr.Conflict(usererr.This, usererr.Sibling("smoothness")).Because("both set the burstiness (smoothness is 1/cv²)").
+			Remedy("Remove one of them.")
+		p.Add(invalid.Setting("cv", *s.CV, conflict))
 	case s.Smoothness != nil:
 		g.Smoothness = *s.Smoothness
-		p.Check(isShape(g.Smoothness), "smoothness", g.Smoothness, "a number from 1e-6 to 1e6")
+		p.Check(isShape(g.Smoothness), "smoothness", g.Smoothness, "from 0.000001 to 1,000,000")
 	case s.CV != nil:
 		g.Smoothness = 1 / *s.CV / *s.CV
-		p.Check(*s.CV > 0 && isShape(g.Smoothness), "cv", *s.CV, "a number from 0.001 to 1000")
+		p.Check(*s.CV > 0 && isShape(g.Smoothness), "cv", *s.CV, "from 0.001 to 1,000")
 	default:
-		p.Check(false, "smoothness", "not set", "a number, or cv instead")
+		cv := usererr.Sibling("cv")
+		missing := usererr.Needs("the gamma process", usererr.Words("%s or %s", cv, usererr.This)).
+			Remedy("Add the gaps' coefficient of variation, such as %s. Poisson arrivals have 1, and more is burstier.", cv.To(2))
+		p.Add(invalid.Setting("smoothness", "not set", missing))
 	}
 	return g
 }

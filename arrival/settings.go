@@ -4,8 +4,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -116,17 +117,23 @@ func build[S, P any](kinds map[string]kind[S, P], what, name string, s S, parame
 	var p setting.Problems
 	var none P
 	k, known := kinds[name]
-	p.Check(known, what, name, "one of "+strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))
 	if !known {
+		invalid.CheckName(&p, what, what, name, slices.Sorted(maps.Keys(kinds))...)
 		return none, p.Err()
 	}
+
 	for _, a := range parameters {
-		needed := slices.Contains(k.needs, a.key)
 		switch {
-		case a.set && !needed && !slices.Contains(k.takes, a.key):
-			p.Check(false, a.key, "set", "nothing: "+name+" does not use it")
-		case !a.set && needed:
-			p.Check(false, a.key, "not set", "a value: "+name+" needs it")
+		case a.set && !k.uses(a.key):
+			unused := usererr.New("%s does not apply to the %s %s", usererr.This, name, what).
+				Remedy("Remove it, or set %s to %s.", usererr.Sibling(what), usererr.Or(kindsUsing(kinds, a.key)))
+			p.Add(invalid.Setting(a.key, "set", unused))
+		case !a.set && slices.Contains(k.needs, a.key):
+			missing := usererr.Needs("the "+name+" "+what, usererr.This)
+			if a.key == "rate" {
+				missing = missing.Remedy("Add the mean arrivals per second, such as %s.", usererr.This.To(2))
+			}
+			p.Add(invalid.Setting(a.key, "not set", missing))
 		case math.IsNaN(a.number) || math.IsInf(a.number, 0):
 			p.Check(false, a.key, a.number, "a finite number")
 		}
@@ -141,13 +148,22 @@ func build[S, P any](kinds map[string]kind[S, P], what, name string, s S, parame
 	return policy, nil
 }
 
-const wantNotNegative = "a finite number, at least 0"
+func (k kind[S, P]) uses(key string) bool {
+	return slices.Contains(k.needs, key) || slices.Contains(k.takes, key)
+}
+
+// kindsUsing returns the sorted names of the kinds that have a parameter.
+func kindsUsing[S, P any](kinds map[string]kind[S, P], key string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return !kinds[name].uses(key) })
+}
+
+const wantNotNegative = "a finite number of at least 0"
 
 func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
 // rate validates and returns the rate of a process.
 func rate(s ProcessSettings, p *setting.Problems) float64 {
-	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate, "arrivals per second, from 1e-9 to 1e9")
+	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate, "a positive number of arrivals per second (1e-9 to 1e9)")
 	return *s.Rate
 }
 
@@ -163,7 +179,19 @@ func clip(d Distribution, s DistributionSettings, p *setting.Problems) Distribut
 	}
 	if s.Max != nil {
 		c.Max = *s.Max
-		p.Check(c.Max >= max(c.Min, 0), "max", c.Max, "at least min and at least 0")
+		if c.Min > 0 {
+			checkBounds(p, c.Min, c.Max)
+		} else {
+			p.Check(c.Max >= 0, "max", c.Max, "at least 0")
+		}
 	}
 	return c
+}
+
+// checkBounds refuses a max below the min. Both are finite.
+func checkBounds(p *setting.Problems, low, high float64) {
+	if high < low {
+		valid := usererr.Words("at least %v, the value of %s", low, usererr.Sibling("min"))
+		p.Add(invalid.Setting("max", high, usererr.Invalid(usererr.This, high, valid)))
+	}
 }

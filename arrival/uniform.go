@@ -3,6 +3,8 @@ package arrival
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -20,16 +22,22 @@ func newUniform(s DistributionSettings, p *setting.Problems) Distribution {
 	case bounds && s.Mean == nil && s.RangeRatio == nil:
 		low, high = *s.Min, *s.Max
 		p.Check(low >= 0, "min", low, "at least 0")
-		p.Check(high >= low, "max", high, "at least min")
+		checkBounds(p, low, high)
 	case ratio && s.Min == nil && s.Max == nil:
 		mean, ratio := *s.Mean, *s.RangeRatio
 		p.Check(mean >= 0, "mean", mean, "at least 0")
-		p.Check(ratio >= 0 && ratio <= 1, "range_ratio", ratio, "a number from 0 to 1")
+		invalid.CheckFraction(p, ratio >= 0 && ratio <= 1, "range_ratio", ratio, "from 0 to 1")
 		low, high = float64(mean*(1-ratio)), float64(mean*(1+ratio))
 	default:
-		p.Check(false, "distribution", s.Distribution, "min and max, or mean and range_ratio")
+		needs := usererr.Needs(usererr.Words("%s uniform", usererr.This), "either min and max, or mean and range_ratio").
+			Remedy("Give one of these pairs, and remove the other.")
+		p.Add(invalid.Setting("distribution", s.Distribution, needs))
 	}
-	p.Check(high <= math.MaxInt32, "distribution", s.Distribution, "numbers below 2^31")
+
+	if high > math.MaxInt32 {
+		tooLarge := usererr.Invalid(usererr.Words("the upper bound of %s uniform", usererr.This), high, "at most 2,147,483,647")
+		p.Add(invalid.Setting("distribution", s.Distribution, tooLarge))
+	}
 	return Uniform{Min: int32(math.Round(low)), Max: int32(math.Round(min(high, math.MaxInt32)))}
 }
 

@@ -3,11 +3,11 @@ package cluster
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -50,7 +50,8 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 	p := f.pools[i]
 	if fault.Kind != fleet.Restart {
 		if in := p.find(*fault.Instance); in != nil && in.faults.active != nil {
-			return fmt.Errorf("instance: %d: want one without a fault: its %s is not over", in.id, in.faults.active.Kind)
+			return usererr.New("instance %d cannot have another fault, because its %s fault is not over", in.id, in.faults.active.Kind).
+				Remedy("Choose another instance, or wait until that fault has ended.")
 		}
 	}
 	p.inject(&fault)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )
@@ -29,7 +30,7 @@ func (c *Cluster) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 // have been reset for r. bestPrefix returns the longest cached prefix anywhere, and is called only for the log.
 func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func() int32, nowMs float64) error {
 	if int(r.Rank) >= c.ranks {
-		return fmt.Errorf("request row %d: it asks for data-parallel rank %d of %d", r.Row, r.Rank, c.ranks)
+		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, c.ranks-1)
 	}
 	if len(c.ready) == 0 || len(c.parked) > 0 { // a new request must not overtake those that wait for a ready instance
 		c.parked = append(c.parked, enqueue(r, e, nowMs))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Scaler is a scaling policy with the pools that it sizes.
@@ -86,7 +87,7 @@ func (s *scaler) tick(nowMs float64) error {
 	}
 	s.nextMs = s.Policy.Tick(&s.snapshot, targets)
 	if math.IsNaN(s.nextMs) || math.IsInf(s.nextMs, 0) {
-		return fmt.Errorf("next tick: %v: want a finite time", s.nextMs)
+		return usererr.Invalid("the next tick", s.nextMs, "a finite time")
 	}
 	cause, err := s.cause()
 	if err != nil {
@@ -153,7 +154,7 @@ func (p *managedPool) resize(why fleet.Order) error {
 	surplus := p.size() - why.Target
 	growsTooLarge := surplus < 0 && why.Target > fleet.MaxTarget
 	if why.Target < 0 || growsTooLarge {
-		return fmt.Errorf("target: %d: want a number of instances, from 0 to %d", why.Target, fleet.MaxTarget)
+		return usererr.Invalid("the target", why.Target, "from 0 to "+human.Count(fleet.MaxTarget)+" instances")
 	}
 	for ; surplus < 0; surplus++ {
 		p.start(p.StartupMs, why)

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
@@ -37,7 +40,8 @@ const MaxRanks = 1 << 20
 // FewerRanks is the expectation for a size that gives a service more than [MaxRanks]. The pool at
 // fault has dpSize ranks per instance, set by dpKey.
 func FewerRanks(dpKey string, dpSize int, ranks int64) string {
-	return fmt.Sprintf("fewer instances: with %s %d, all pools together would have %d data-parallel ranks; the limit is %d, so that they fit in memory", dpKey, dpSize, ranks, MaxRanks)
+	return fmt.Sprintf("small enough that all pools have at most %s data-parallel ranks (with %s %d they would have %s)",
+		human.Count(MaxRanks), dpKey, dpSize, human.Count(float64(ranks)))
 }
 
 // bucketName matches names that are safe in file names and CSV cells.
@@ -45,28 +49,40 @@ var bucketName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
 // CheckInstances records a problem unless n is a valid number of instances.
 func CheckInstances(p *setting.Problems, field string, n int) {
-	p.Check(n >= 1 && n <= MaxInstances, field, n, fmt.Sprintf("a number of instances, from 1 to %d", MaxInstances))
+	invalid.CheckRange(p, field, n, 1, MaxInstances)
 }
 
 // CheckBuckets reports every invalid bucket as a [setting.Error] (docs/design/buckets.md 2).
 func CheckBuckets(buckets []BucketSettings) error {
 	var p setting.Problems
-	p.Check(len(buckets) > 0, "buckets", "an empty list", "at least one bucket, or null")
+	if len(buckets) == 0 {
+		empty := usererr.New("%s is an empty list", usererr.This).Remedy("Add a bucket, or remove the setting.")
+		p.Add(invalid.Setting("buckets", "an empty list", empty))
+	}
+
 	named := map[string]int{}
 	for i := range buckets {
 		b := &buckets[i]
 		at := fmt.Sprintf("buckets.%d.", i)
 		safeName := bucketName.MatchString(b.Name) && strings.Trim(b.Name, ".") != ""
-		p.Check(safeName, at+"name", fmt.Sprintf("%q", b.Name), "a name of letters, digits, -, _ and ., not of . alone")
+		if !safeName {
+			unsafe := usererr.Invalid(usererr.This, b.Name, `a name of letters, digits, "-", "_" and "." (not of dots alone)`)
+			p.Add(invalid.Setting(at+"name", fmt.Sprintf("%q", b.Name), unsafe))
+		}
 		if first, twice := named[b.Name]; twice {
-			p.Check(false, at+"name", b.Name, fmt.Sprintf("a name of its own: buckets[%d] has this one", first))
+			duplicate := usererr.New("%s is %q, but buckets[%d] already has that name", usererr.This, b.Name, first).
+				Remedy("Rename one of them.")
+			p.Add(invalid.Setting(at+"name", b.Name, duplicate))
 		}
 		named[b.Name] = i
-		p.Check(b.InputLengthMin >= 0 && b.InputLengthMin <= math.MaxInt32, at+"input_length_min", b.InputLengthMin, "a number of tokens, at least 0")
+
+		invalid.CheckRange(&p, at+"input_length_min", b.InputLengthMin, 0, math.MaxInt32)
 		if top := b.InputLengthMax; top != nil {
-			p.Check(*top >= 0 && *top < routing.Unlimited, at+"input_length_max", *top, "a number of tokens, at least 0, or null")
+			if *top < 0 || *top >= routing.Unlimited {
+				p.Add(optionalValueError(at+"input_length_max", *top, "from 0 to 2,147,483,646 tokens", "for no limit"))
+			}
 			p.Check(*top < 0 || b.InputLengthMin <= *top, at+"input_length_min", b.InputLengthMin,
-				fmt.Sprintf("at most the input_length_max of bucket %s, %d", b.Name, *top))
+				fmt.Sprintf("at most %d, the input_length_max of bucket %s", *top, b.Name))
 		}
 		if !b.Paired() {
 			CheckInstances(&p, at+"num_instances", b.NumInstances)
@@ -76,6 +92,11 @@ func CheckBuckets(buckets []BucketSettings) error {
 		checkOverlaps(&p, buckets)
 	}
 	return p.Err()
+}
+
+// optionalValueError refuses the value of a setting that may be left out, and says for what purpose.
+func optionalValueError(field string, value any, valid, purpose string) error {
+	return invalid.Setting(field, value, usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
 }
 
 // checkOverlaps reports ranges that share a length.
@@ -89,8 +110,11 @@ func checkOverlaps(p *setting.Problems, buckets []BucketSettings) {
 			if low > high {
 				continue
 			}
-			p.Check(false, fmt.Sprintf("buckets.%d", i), Range(b.Min, b.Max),
-				fmt.Sprintf("a range that no other bucket shares: %s and %s share %s", a.Name, b.Name, Range(low, high)))
+
+			overlap := usererr.New("%s (%s, %s) overlaps the bucket %s at the prompt lengths %s",
+				usererr.This, b.Name, Range(b.Min, b.Max), a.Name, Range(low, high)).
+				Remedy("Change input_length_min or input_length_max so that no length is in both. Both limits are inclusive.")
+			p.Add(invalid.Setting(fmt.Sprintf("buckets.%d", i), Range(b.Min, b.Max), overlap))
 		}
 	}
 }
@@ -143,10 +167,10 @@ func MetaStoreDefaults() MetaStoreSettings {
 func (s *MetaStoreSettings) Validate() error {
 	var p setting.Problems
 	if ttl := s.TTLSeconds; ttl != nil {
-		p.Check(*ttl > 0 && *ttl <= math.MaxFloat64/1000, "ttl_seconds", *ttl, "a finite number above 0, or null")
+		p.Check(*ttl > 0 && *ttl <= math.MaxFloat64/1000, "ttl_seconds", *ttl, "a finite number above 0 (or null for no limit)")
 	}
 	if delay := s.WithdrawDelayMs; delay != nil {
-		p.Check(*delay >= 0 && *delay <= math.MaxFloat64, "withdraw_delay_ms", *delay, "a finite number, at least 0, or null")
+		p.Check(*delay >= 0 && *delay <= math.MaxFloat64, "withdraw_delay_ms", *delay, "a finite number of at least 0 (or null for never)")
 	}
 	return p.Err()
 }
@@ -190,24 +214,39 @@ func CacheDefaults() CacheSettings {
 // Validate reports every invalid setting as a [setting.Error].
 func (s *CacheSettings) Validate() error {
 	var p setting.Problems
-	p.Check(s.L1Blocks >= 0 && s.L1Blocks <= math.MaxInt32, "l1_blocks", s.L1Blocks, "a number of blocks, or 0")
-	p.Check(s.L1GiB >= 0 && s.L1GiB <= math.MaxFloat64, "l1_gib", s.L1GiB, "a finite number, at least 0")
-	p.Check(s.L1Ratio >= 0 && s.L1Ratio <= math.MaxFloat64, "l1_ratio", s.L1Ratio, "a finite number, at least 0")
-	noOtherSize := s.L1GiB == 0 && s.L1Ratio == 0
-	p.Check(s.L1Blocks == 0 || noOtherSize, "l1_blocks", s.L1Blocks, "0 beside l1_gib or l1_ratio: the CPU offload cache has one size")
-	p.Check(s.L1GiB == 0 || s.L1Ratio == 0, "l1_ratio", s.L1Ratio, "0 beside l1_gib: the CPU offload cache has one size")
-	p.Check(s.L1GBps >= 0, "l1_gbps", s.L1GBps, "a number, at least 0")
-	p.Check(s.L1StoreGBps == 0 || s.L1StoreGBps >= 1e-9, "l1_store_gbps", s.L1StoreGBps, "a number above 0, or .inf")
-	p.Check(s.L1Write == "" || s.L1Write == "through" || s.WritesBack(), "l1_write", s.L1Write, "one of through, back")
-	p.Check(s.L1Scope == "instance", "l1_scope", s.L1Scope, "instance")
-	p.Check(s.RemoteGBps >= 0, "remote_gbps", s.RemoteGBps, "a number, at least 0")
-	p.Check(s.RemoteLatencyUs >= 0 && s.RemoteLatencyUs <= math.MaxFloat64, "remote_latency_us", s.RemoteLatencyUs, "a finite number, at least 0")
-	p.Check(s.LoadPolicy == "always" || s.LoadPolicy == "cheaper", "load_policy", s.LoadPolicy, "one of always, cheaper")
-	p.Check(s.Storage == nil, "storage", "a tier", "the keys of a store, such as gib, or null")
+	invalid.CheckRange(&p, "l1_blocks", s.L1Blocks, 0, math.MaxInt32)
+	p.Check(s.L1GiB >= 0 && s.L1GiB <= math.MaxFloat64, "l1_gib", s.L1GiB, "a finite number of at least 0")
+	p.Check(s.L1Ratio >= 0 && s.L1Ratio <= math.MaxFloat64, "l1_ratio", s.L1Ratio, "a finite number of at least 0")
+
+	const cache = "CPU offload cache"
+	if s.L1Blocks != 0 && s.L1GiB != 0 {
+		p.Add(twoSizesError("l1_blocks", s.L1Blocks, "l1_gib", cache))
+	} else if s.L1Blocks != 0 && s.L1Ratio != 0 {
+		p.Add(twoSizesError("l1_blocks", s.L1Blocks, "l1_ratio", cache))
+	}
+	if s.L1GiB != 0 && s.L1Ratio != 0 {
+		p.Add(twoSizesError("l1_ratio", s.L1Ratio, "l1_gib", cache))
+	}
+
+	p.Check(s.L1GBps >= 0, "l1_gbps", s.L1GBps, "at least 0 GB/s")
+	p.Check(s.L1StoreGBps == 0 || s.L1StoreGBps >= 1e-9, "l1_store_gbps", s.L1StoreGBps, "above 0 GB/s (or .inf to store in the background)")
+	p.Check(s.L1Write == "" || s.L1Write == "through" || s.WritesBack(), "l1_write", s.L1Write, "through or back")
+	p.Check(s.L1Scope == "instance", "l1_scope", s.L1Scope, `"instance"`)
+	p.Check(s.RemoteGBps >= 0, "remote_gbps", s.RemoteGBps, "at least 0 GB/s")
+	p.Check(s.RemoteLatencyUs >= 0 && s.RemoteLatencyUs <= math.MaxFloat64, "remote_latency_us", s.RemoteLatencyUs, "a finite number of at least 0")
+	p.Check(s.LoadPolicy == "always" || s.LoadPolicy == "cheaper", "load_policy", s.LoadPolicy, "always or cheaper")
+	p.Check(s.Storage == nil, "storage", "a tier", "a section with the keys of a store, such as gib")
 	if s.Store != nil {
 		p.Under("storage", s.Store.Validate())
 	}
 	return p.Err()
+}
+
+// twoSizesError refuses a size of a cache that another setting has sized already.
+func twoSizesError(field string, value any, other usererr.Sibling, cache string) error {
+	conflict := usererr.Conflict(usererr.This, other).Because("both set the size of the %s", cache).
+		Remedy("Remove one of them, or set it to 0.")
+	return invalid.Setting(field, value, conflict)
 }
 
 // Host reports whether the CPU offload cache is enabled.

@@ -40,11 +40,11 @@ func TransferDefaults() TransferSettings { return TransferSettings{Mode: "full_p
 // Validate reports every invalid setting as a [setting.Error].
 func (s *TransferSettings) Validate() error {
 	var p setting.Problems
-	if s.GBps != nil {
-		p.Check(*s.GBps >= 1e-9 && *s.GBps <= math.MaxFloat64, "gbps", *s.GBps, "a number above 0, or null")
+	if s.GBps != nil && !(*s.GBps >= 1e-9 && *s.GBps <= math.MaxFloat64) {
+		p.Add(optionalValueError("gbps", *s.GBps, "a finite bandwidth above 0 GB/s", "for the default"))
 	}
-	p.Check(s.LatencyMs >= 0 && s.LatencyMs <= math.MaxFloat64, "latency_ms", s.LatencyMs, "a finite number, at least 0")
-	p.Check(s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing", "mode", s.Mode, "one of full_prompt, missing")
+	p.Check(s.LatencyMs >= 0 && s.LatencyMs <= math.MaxFloat64, "latency_ms", s.LatencyMs, "a finite number of at least 0")
+	p.Check(s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing", "mode", s.Mode, `"full_prompt" or "missing"`)
 	return p.Err()
 }
 

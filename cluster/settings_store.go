@@ -3,6 +3,8 @@ package cluster
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -38,22 +40,28 @@ func (s *StoreSettings) Validate() error {
 	const most = 1e12 // GiB and ms; keeps their products finite
 	var p setting.Problems
 	gib, perGPU := s.Sizes()
-	p.Check(s.GiB != nil || s.GiBPerGPU != nil, "gib", "not set",
-		"the size of the shared store, as in --set cluster.cache.storage.gib=1TiB, or cluster.cache.storage.gib_per_gpu; 0 runs without the store")
-	p.Check(gib >= 0 && gib <= most, "gib", gib, "a number from 0 to 1e12")
-	p.Check(perGPU >= 0 && perGPU <= most, "gib_per_gpu", perGPU, "a number from 0 to 1e12")
-	p.Check(gib == 0 || perGPU == 0, "gib_per_gpu", perGPU, "null beside gib: a store has one size")
+	if s.GiB == nil && s.GiBPerGPU == nil {
+		missing := usererr.Needs("the shared store", "a size").
+			Remedy("Add one, such as %s, or set %s. A size of 0 runs without the store.", usererr.This.To("1TiB"), usererr.Sibling("gib_per_gpu"))
+		p.Add(invalid.Setting("gib", "not set", missing))
+	}
+	p.Check(gib >= 0 && gib <= most, "gib", gib, "from 0 to 1e12 GiB")
+	p.Check(perGPU >= 0 && perGPU <= most, "gib_per_gpu", perGPU, "from 0 to 1e12 GiB")
+	if gib != 0 && perGPU != 0 {
+		p.Add(twoSizesError("gib_per_gpu", perGPU, "gib", "store"))
+	}
+
 	if s.SharedBy != nil {
 		CheckInstances(&p, "shared_by", *s.SharedBy)
 	}
 	if s.GBps != nil {
-		p.Check(*s.GBps >= 1e-9, "gbps", *s.GBps, "a number above 0, .inf or null")
+		p.Check(*s.GBps >= 1e-9, "gbps", *s.GBps, "above 0 GB/s (or .inf for no limit)")
 	}
 	if s.TotalGBps != nil {
-		p.Check(*s.TotalGBps >= 1e-9, "total_gbps", *s.TotalGBps, "a number above 0, .inf or null")
+		p.Check(*s.TotalGBps >= 1e-9, "total_gbps", *s.TotalGBps, "above 0 GB/s (or .inf for no limit)")
 	}
 	if s.LatencyMs != nil {
-		p.Check(*s.LatencyMs >= 0 && *s.LatencyMs <= most, "latency_ms", *s.LatencyMs, "a number from 0 to 1e12, or null")
+		p.Check(*s.LatencyMs >= 0 && *s.LatencyMs <= most, "latency_ms", *s.LatencyMs, "from 0 to 1e12 ms")
 	}
 	return p.Err()
 }

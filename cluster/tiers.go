@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/cluster/internal/fetch"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/tier"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -88,7 +88,7 @@ func (t *tiers) attach(in *Instance) error {
 	for i, r := range in.ranks {
 		rank, ok := r.(engine.Tiered)
 		if !ok {
-			return fmt.Errorf("this engine has no tiers below its pool")
+			return usererr.New("this engine supports no cache tiers below GPU memory").Remedy("Remove cluster.cache.")
 		}
 		if p, ok := r.(engine.Packer); ok && t.blocks == nil { // an observer needs one hash for each block
 			p.Pack()

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Builder creates the ranks of one backend.
@@ -77,11 +78,18 @@ func (s *Settings) Builder() (Builder, error) {
 		}
 		names = append(names, b.Backend)
 	}
-	want := "one of " + strings.Join(names, ", ")
+
+	unknown := usererr.Unknown(usererr.This, "engine", s.Backend, names)
 	if name, _, _ := strings.Cut(s.Backend, "-"); slices.Contains(names, name) {
-		want += "; for a version, set latency.engine (its times) or engine.rules (its scheduler)"
+		unknown = unknown.Remedy("To choose a version, set %s (its times) or %s (its scheduler).",
+			usererr.Key("latency.engine"), usererr.Sibling("rules"))
 	}
-	return Builder{}, &setting.Error{Field: "backend", Value: s.Backend, Want: want}
+	return Builder{}, invalid.Setting("backend", s.Backend, unknown)
+}
+
+// productName returns a backend's name as its makers write it.
+func productName(backend string) string {
+	return cmp.Or(map[string]string{"vllm": "vLLM", "sglang": "SGLang", "trtllm": "TensorRT-LLM"}[backend], backend)
 }
 
 // RuleSet returns the rule set that the settings name.
@@ -100,12 +108,8 @@ func (s *Settings) RuleSet() (RuleSet, error) {
 	if slices.Contains(families, RuleSet{Name: s.Rules}.family()) { // an unknown version
 		families = slices.Clone(b.Rules)
 	}
-	families = slices.Compact(families)
-	noun := ", the rule sets of backend "
-	if len(families) == 1 {
-		noun = ", the rule set of backend "
-	}
-	return RuleSet{}, &setting.Error{Field: "rules", Value: s.Rules, Want: strings.Join(families, " or ") + noun + s.Backend}
+	unknown := usererr.Unknown(usererr.This, productName(s.Backend)+" rule set", s.Rules, slices.Compact(families))
+	return RuleSet{}, invalid.Setting("rules", s.Rules, unknown)
 }
 
 // Resolve validates the settings for their backend and fills in derived values.

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -16,7 +18,7 @@ const (
 )
 
 func checkCount(p *setting.Problems, field string, n, most int) {
-	p.Check(n >= 1 && n <= most, field, n, fmt.Sprintf("from 1 to %d", most))
+	invalid.CheckRange(p, field, n, 1, most)
 }
 
 func (s *Settings) checkShared() error {
@@ -28,21 +30,29 @@ func (s *Settings) checkShared() error {
 	}
 	checkCount(&p, "max_num_seqs", s.MaxNumSeqs, math.MaxInt32)
 	checkCount(&p, "max_num_batched_tokens", s.MaxNumBatchedTokens, math.MaxInt32)
-	p.Check(s.TensorParallelSize > 0, "tensor_parallel_size", s.TensorParallelSize, "above 0")
+	p.Check(s.TensorParallelSize > 0, "tensor_parallel_size", s.TensorParallelSize, "at least 1")
 	if n := s.DecodeContextParallelSize; n != nil {
 		checkCount(&p, "decode_context_parallel_size", *n, maxRanks)
 	}
 	if bytes := s.KVCacheBytesPerToken; bytes != nil {
-		p.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0, or null")
+		p.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0")
 	}
-	p.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "a number of bytes, or 0")
+	p.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
 	checkCount(&p, "dp_size", s.DPSize, maxRanks)
 	checkCount(&p, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)
-	p.Check(s.PrefillScheduleInterval <= 1 || s.Backend == "vllm", "prefill_schedule_interval", s.PrefillScheduleInterval, "1: only backend vllm has a prefill cadence")
+	if s.PrefillScheduleInterval > 1 && s.Backend != "vllm" {
+		p.Add(invalid.Setting("prefill_schedule_interval", s.PrefillScheduleInterval, s.appliesOnlyTo("vllm")))
+	}
 	if s.Speculative != nil {
 		p.Under("speculative", s.Speculative.validate())
 	}
 	return p.Err()
+}
+
+// appliesOnlyTo is the message for a setting of another backend.
+func (s *Settings) appliesOnlyTo(backend string) *usererr.Error {
+	return usererr.New("%s applies only to %s, but the engine is %s", usererr.This, productName(backend), productName(s.Backend)).
+		Remedy("Add %s, or remove the setting.", usererr.Sibling("backend").To(backend))
 }
 
 // checkSections rejects settings that belong to another backend or rule set.
@@ -64,9 +74,13 @@ func (s *Settings) checkSections(set RuleSet) error {
 		case ofOtherBackend && reflect.ValueOf(section.value).IsZero(): // never filled in
 		case ofOtherBackend:
 			key, value := firstChange(section.value, section.unset)
-			p.Check(false, section.key+"."+key, value, fmt.Sprintf("no setting of backend %s: engine.backend is %s", section.backend, s.Backend))
-		default:
-			p.Check(section.family == "" || section.family == set.family(), section.key, "settings", "none under rules: "+set.family())
+			p.Add(invalid.Setting(section.key+"."+key, value, s.appliesOnlyTo(section.backend)))
+		case section.family != "" && section.family != set.family():
+			key, _ := firstChange(section.value, section.unset)
+			ofOtherRules := usererr.New("%s applies only to the %s scheduler rules, but the rules are %s",
+				usererr.Sibling(section.key+"."+key), section.family, set.family()).
+				Remedy("Add %s, or remove the setting.", usererr.Sibling("rules").To(section.family))
+			p.Add(invalid.Setting(section.key, "settings", ofOtherRules))
 		}
 	}
 	return p.Err()

@@ -3,9 +3,10 @@ package engine
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -76,22 +77,27 @@ func (s *Speculative) seed() uint64 {
 
 func (s *Speculative) validate() error {
 	var p setting.Problems
-	method := s.Method
-	if method == "" {
-		method = "not set"
-	}
-	p.Check(slices.Contains([]string{"ngram", "eagle", "mtp", "dflash", "dspark"}, method), "method", method, "one of ngram, eagle, mtp, dflash, dspark")
+	invalid.CheckName(&p, "method", "method", s.Method, "ngram", "eagle", "mtp", "dflash", "dspark")
 	checkCount(&p, "num_speculative_tokens", s.NumTokens, maxDrafts)
 	s.checkRates(&p, "acceptance", s.Acceptance.Rates)
 	s.checkRates(&p, "fallback_acceptance", s.Fallback)
-	p.Check(s.Fallback == nil || s.Acceptance.Recorded, "fallback_acceptance", s.Fallback, "null, or acceptance: recorded")
+	if s.Fallback != nil && !s.Acceptance.Recorded {
+		acceptance := usererr.Sibling("acceptance")
+		unused := usererr.New("%s applies only if %s is %q", usererr.This, acceptance, recordedWord).
+			Remedy("Add %s, or remove the setting.", acceptance.To(recordedWord))
+		p.Add(invalid.Setting("fallback_acceptance", s.Fallback, unused))
+	}
 	return p.Err()
 }
 
 func (s *Speculative) checkRates(p *setting.Problems, field string, rates []float64) {
 	for _, rate := range rates {
-		p.Check(rate >= 0 && rate <= 1, field, rate, "rates from 0 to 1")
+		invalid.CheckFraction(p, rate >= 0 && rate <= 1, field, rate, "from 0 to 1 for each draft token")
 	}
-	p.Check(len(rates) <= s.NumTokens || s.NumTokens < 1, field, fmt.Sprintf("%d rates", len(rates)),
-		fmt.Sprintf("at most num_speculative_tokens, %d", s.NumTokens))
+
+	if len(rates) > s.NumTokens && s.NumTokens >= 1 {
+		tooMany := usererr.New("%s has %d rates, but %s is %d", usererr.This, len(rates), usererr.Sibling("num_speculative_tokens"), s.NumTokens).
+			Remedy("Give at most one rate for each draft token.")
+		p.Add(invalid.Setting(field, fmt.Sprintf("%d rates", len(rates)), tooMany))
+	}
 }

@@ -2,10 +2,11 @@ package fleet
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -41,7 +42,9 @@ func (f *Fault) UnnoticedMs() float64 {
 // Validate reports every wrong key as a [setting.Error].
 func (f *Fault) Validate() error {
 	var p setting.Problems
-	p.Check(f.AtMs != nil, "at_ms", "missing", "the time at which the fault begins, in ms")
+	if f.AtMs == nil {
+		p.Add(missingError("at_ms", "the time at which the fault begins, in ms"))
+	}
 	checkMs(&p, "at_ms", f.AtMs, 0)
 	checkMs(&p, "for_ms", f.ForMs, 0)
 	checkMs(&p, "detect_ms", f.DetectMs, 0)
@@ -49,9 +52,9 @@ func (f *Fault) Validate() error {
 	if slices.Contains([]OrderKind{Crash, Hang, Slow, Restart}, f.Kind) {
 		f.checkKeysOfKind(&p)
 	} else {
-		p.Check(false, "kind", cmp.Or(f.Kind, "missing"), "one of crash, hang, slow, restart")
+		invalid.CheckName(&p, "kind", "kind of fault", string(f.Kind), "crash", "hang", "slow", "restart")
 	}
-	p.Check(f.OnCrash == "" || f.OnCrash == "resume" || f.OnCrash == "fail", "on_crash", f.OnCrash, "one of resume, fail")
+	p.Check(f.OnCrash == "" || f.OnCrash == "resume" || f.OnCrash == "fail", "on_crash", f.OnCrash, "resume or fail")
 	return p.Err()
 }
 
@@ -65,26 +68,28 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 
 // checkKeysOfKind demands the keys that the kind of fault needs, and refuses the numbers that it would ignore.
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
-	unused := func(key string, v *float64) {
+	unused := func(key string, v *float64, appliesTo string) {
 		if v != nil {
-			p.Check(false, key, *v, fmt.Sprintf("no %s for a %s of one instance", key, f.Kind))
+			p.Add(invalid.Setting(key, *v, usererr.New("%s applies only to %s", usererr.This, appliesTo).Remedy("Remove it.")))
 		}
 	}
-	if f.Instance == nil {
-		p.Check(f.Kind == Restart && f.EveryMs != nil, "instance", "missing", "the id of an instance, or kind restart with every_ms for the whole pool")
-	} else {
-		p.Check(*f.Instance >= 0 && *f.Instance <= math.MaxInt32, "instance", *f.Instance, "the id of an instance, from 0")
-		unused("every_ms", f.EveryMs)
+
+	if f.Instance != nil {
+		p.Check(*f.Instance >= 0 && *f.Instance <= math.MaxInt32, "instance", *f.Instance, "the id of an instance, counted from 0")
+		unused("every_ms", f.EveryMs, "a restart of the whole pool, but this fault names one instance")
+	} else if f.Kind != Restart || f.EveryMs == nil {
+		p.Add(missingError("instance", "the id of an instance, such as 0, or restart the whole pool with the kind restart and every_ms"))
 	}
+
 	switch {
 	case f.Kind != Slow:
-		unused("factor", f.Factor)
+		unused("factor", f.Factor, "the kind slow, but the kind is "+string(f.Kind))
 	case f.Factor == nil:
-		p.Check(false, "factor", "missing", "how many times as long forward passes take")
+		p.Add(missingError("factor", "how many times as long forward passes take, such as 2"))
 	default:
-		p.Check(*f.Factor >= 1 && *f.Factor <= 1e6, "factor", *f.Factor, "a number from 1 to 1000000")
+		invalid.CheckRange(p, "factor", *f.Factor, 1, 1e6)
 	}
 	if f.Kind == Slow || f.Kind == Restart {
-		unused("detect_ms", f.DetectMs)
+		unused("detect_ms", f.DetectMs, "the kinds crash and hang, but the kind is "+string(f.Kind))
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 func init() {
@@ -50,7 +51,9 @@ type direction struct {
 // newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
 func newHPA(s Setup) (Policy, error) {
 	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), func(t Trigger) bool { return t.Metric == "waiting" }) {
-		return nil, &setting.Error{Field: "min", Value: "0", Want: "at least 1, or a trigger on waiting requests: no other metric can wake a pool without instances"}
+		neverWakes := usererr.New("%s is 0, but only a trigger on waiting requests can wake a pool without instances", usererr.This).
+			Remedy("Raise it to 1, or add the metric waiting to %s.", usererr.Sibling("hpa.triggers"))
+		return nil, invalid.Setting("min", "0", neverWakes)
 	}
 	h := &hpa{
 		HPA: s.HPA, least: max(s.Min, 1), most: s.MostUnder(hpaName, s.Pool.Initial),

@@ -2,10 +2,11 @@ package fleet
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -79,7 +80,7 @@ func (h *HPA) triggers() []Trigger { return optional.Or(h.Triggers, defaultTrigg
 
 func (h *HPA) validate() error {
 	var p setting.Problems
-	p.Check(len(h.triggers()) > 0, "triggers", "[]", "at least one trigger")
+	p.Check(len(h.triggers()) > 0, "triggers", "[]", "a list of at least one trigger")
 	for i, t := range h.triggers() {
 		p.Under("triggers."+strconv.Itoa(i), t.validate())
 	}
@@ -97,18 +98,18 @@ func (h *HPA) validate() error {
 
 func (t *Trigger) validate() error {
 	var p setting.Problems
-	p.Check(slices.Contains([]string{"waiting", "running", "kv_usage", "saturation"}, t.Metric), "metric", t.Metric, "one of waiting, running, kv_usage, saturation")
+	invalid.CheckName(&p, "metric", "metric", t.Metric, "waiting", "running", "kv_usage", "saturation")
 	switch t.Metric {
 	case "kv_usage":
-		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1, "threshold", t.Threshold, "a share from 0.001 to 1")
+		invalid.CheckFraction(&p, t.Threshold >= 0.001 && t.Threshold <= 1, "threshold", t.Threshold, "from 0.001 to 1")
 	case "saturation":
-		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a ratio such as 0.7, from 0.001 to 1e12")
+		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a ratio from 0.001 to 1e12, such as 0.7")
 	default:
-		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a number of requests, from 0.001 to 1e12")
+		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "from 0.001 to 1e12 requests")
 	}
 	kind := optional.Or(t.MetricType, "AverageValue")
-	p.Check(kind == "AverageValue" || kind == "Value", "metric_type", kind, "one of AverageValue, Value")
-	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12, "activation_threshold", t.ActivationThreshold, "a number from 0 to 1e12")
+	p.Check(kind == "AverageValue" || kind == "Value", "metric_type", kind, "AverageValue or Value")
+	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12, "activation_threshold", t.ActivationThreshold, "from 0 to 1e12")
 	return p.Err()
 }
 
@@ -117,21 +118,21 @@ func (r *ScalingRules) validate() error {
 	checkSeconds(&p, "stabilization_window_seconds", optional.Or(r.StabilizationWindowSeconds, 0), 0, maxWindowSeconds)
 	checkTolerance(&p, optional.Or(r.Tolerance, 0))
 	choice := optional.Or(r.SelectPolicy, "Max")
-	p.Check(choice == "Max" || choice == "Min" || choice == "Disabled", "select_policy", choice, "one of Max, Min, Disabled")
-	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "at least one rate limit")
+	p.Check(choice == "Max" || choice == "Min" || choice == "Disabled", "select_policy", choice, "Max, Min or Disabled")
+	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "a list of at least one rate limit")
 	for i, l := range optional.Or(r.Policies, nil) {
 		at := fmt.Sprintf("policies.%d.", i)
-		p.Check(l.Type == "Pods" || l.Type == "Percent", at+"type", l.Type, "one of Pods, Percent")
-		p.Check(l.Value > 0 && l.Value <= 1e9, at+"value", l.Value, "a whole number from 1 to 1e9")
+		p.Check(l.Type == "Pods" || l.Type == "Percent", at+"type", l.Type, "Pods or Percent")
+		p.Check(l.Value > 0 && l.Value <= 1e9, at+"value", l.Value, "from 1 to 1,000,000,000")
 		checkSeconds(&p, at+"period_seconds", float64(l.PeriodSeconds), 1, maxPeriodSeconds)
 	}
 	return p.Err()
 }
 
 func checkSeconds(p *setting.Problems, field string, seconds, least, most float64) {
-	p.Check(seconds >= least && seconds <= most, field, seconds, fmt.Sprintf("a time in seconds, from %v to %v", least, most))
+	p.Check(seconds >= least && seconds <= most, field, seconds, fmt.Sprintf("from %v to %s seconds", least, human.Count(most)))
 }
 
 func checkTolerance(p *setting.Problems, share float64) {
-	p.Check(share >= 0 && share <= 1e6, "tolerance", share, "a share from 0 to 1e6")
+	p.Check(share >= 0 && share <= 1e6, "tolerance", share, "a ratio from 0 to 1,000,000, such as 0.1")
 }

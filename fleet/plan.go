@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -24,7 +26,9 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 		case f.Path == "":
 			p.add(planned{Fault: f, name: fmt.Sprintf("faults[%d]", i), report: report})
 		case f != Fault{Path: f.Path}:
-			report(&setting.Error{Field: "path", Value: f.Path, Want: "no other key beside it"})
+			conflict := usererr.Conflict(usererr.This, "other keys in the same item").Because("the file describes its faults in full").
+				Remedy("Remove the other keys, or move them to an item of their own.")
+			report(invalid.Setting("path", f.Path, conflict))
 		default:
 			err := p.read(f.Path)
 			if err != nil && setting.All(err) == nil {
@@ -83,17 +87,18 @@ var faultColumns = []string{"at_ms", "time_ms", "kind", "bucket", "pool", "insta
 
 // read adds the faults of a CSV file.
 func (p *planner) read(path string) error {
-	const want = "a CSV file with the columns at_ms, kind and instance"
-	t, err := readTable(path, want)
+	const columns = "at_ms, kind and instance"
+	t, err := readTable(path, columns)
 	if err != nil {
 		return err
 	}
 	if t.Len() == 0 && !t.Has("kind") { // such as one fault without a header
-		return fmt.Errorf("%s: the only line is %q: want %s", path, strings.Join(t.Header(), ","), want)
+		return usererr.New("the file's only line is %q, which is not a header of faults", strings.Join(t.Header(), ",")).At(path).
+			Remedy("Begin the CSV file with a line that names the columns %s.", columns)
 	}
 	for _, name := range t.Header() { // a misspelt for_ms would make every fault permanent
 		if meant := setting.Meant(name, faultColumns); name != "" && meant != "" && !t.Has(meant) {
-			return fmt.Errorf("%s: %s: unknown column, did you mean %s?", path, name, meant)
+			return usererr.Unknown("", "column", name, faultColumns).At(path)
 		}
 	}
 	p.tables = append(p.tables, t)
@@ -134,9 +139,12 @@ func (p *planner) checkInstances() {
 		var wrong setting.Problems
 		ids, key := pool.Initial+restarts[f.pool], [2]int{f.pool, *f.Instance}
 		wrong.Check(pool.Scaled || *f.Instance < ids, "instance", *f.Instance,
-			fmt.Sprintf("an instance that exists at %s ms: 0 to %d", plain(*f.AtMs), ids-1))
+			fmt.Sprintf("an instance that exists at %s ms (0 to %d)", plain(*f.AtMs), ids-1))
 		if before := last[key]; before != nil && *f.AtMs < *before.AtMs+before.LengthMs() {
-			wrong.Check(false, "at_ms", *f.AtMs, fmt.Sprintf("no overlap with the %s of instance %d in %s, %s", before.Kind, *f.Instance, before.name, before.span()))
+			overlap := usererr.New("%s is %s, but instance %d still has the %s fault of %s, %s",
+				usererr.This, plain(*f.AtMs), *f.Instance, before.Kind, before.name, before.span()).
+				Remedy("Choose another time or instance, or end the earlier fault sooner with for_ms.")
+			wrong.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
 		}
 		f.report(wrong.Err())
 		if f.Kind == Restart {

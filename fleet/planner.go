@@ -36,7 +36,7 @@ type cut struct{ to, ready, starting sizes }
 
 func newPlanner(s Setup) (Policy, error) {
 	if s.All[0].Bucket != s.All[len(s.All)-1].Bucket {
-		return nil, &setting.Error{Field: "policy", Value: plannerName, Want: "another policy with cluster.buckets: the Planner knows no length buckets"}
+		return nil, policyConflictError(plannerName, "cluster.buckets", "the Planner knows no length buckets")
 	}
 	p := &dynamoPlanner{Planner: s.Planner, budget: budget{limit: s.Planner.MaxGPUBudget}, traffic: trafficMeans{acceptLength: 1}}
 	sla := optional.Or(s.SLA, metrics.SLA{})
@@ -51,7 +51,7 @@ func newPlanner(s Setup) (Policy, error) {
 		problems.Under("planner", err)
 		p.pools = append(p.pools, &plannedPool{settings: &p.Planner, traffic: &p.traffic, floor: p.floors[i], limits: limits})
 	}
-	problems.Check(p.holds(p.floors), "planner.max_gpu_budget", p.limit, fmt.Sprintf("at least %d, the GPUs of the smallest fleet, or -1", p.cost(p.floors)))
+	problems.Check(p.holds(p.floors), "planner.max_gpu_budget", p.limit, fmt.Sprintf("-1 (no limit) or at least %d, the GPUs of the smallest fleet", p.cost(p.floors)))
 	return p, problems.Err()
 }
 

@@ -1,9 +1,12 @@
 package fleet
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -83,7 +86,9 @@ func (s *Planner) thresholds(pool *PoolInfo) (thresholds, error) {
 	case pool.Job != Prefill:
 		return thresholds{up: 1, down: 0.6}, nil
 	case pool.ContextTokens == math.MaxInt:
-		return thresholds{}, &setting.Error{Field: "optimization_target", Value: target, Want: "a model or engine.max_model_len with it: it compares the prefill queue with the context length"}
+		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, target), "the context length, with which it compares the prefill queue").
+			Remedy("Set %s or %s.", usererr.Key("latency.model_name"), usererr.Key("engine.max_model_len"))
+		return thresholds{}, invalid.Setting("optimization_target", target, needs)
 	case target == "latency":
 		return thresholds{up: 0.1, down: 0, unit: context, growsAtUp: true, shrinksAtDown: true}, nil
 	}
@@ -93,12 +98,18 @@ func (s *Planner) thresholds(pool *PoolInfo) (thresholds, error) {
 // ownThresholds returns those of the target load.
 func ownThresholds[N int | float64](upKey, downKey string, up, down *N, divisor float64) (thresholds, error) {
 	var p setting.Problems
-	p.Check(up != nil, upKey, "missing", "a threshold for the target load")
-	p.Check(down != nil, downKey, "missing", "a threshold for the target load")
+	const threshold = "a threshold, which the optimization target load needs"
+	if up == nil {
+		p.Add(missingError(upKey, threshold))
+	}
+	if down == nil {
+		p.Add(missingError(downKey, threshold))
+	}
 	if up == nil || down == nil {
 		return thresholds{}, p.Err()
 	}
-	p.Check(*up > *down, upKey, *up, "more than "+downKey)
+
+	p.Check(*up > *down, upKey, *up, fmt.Sprintf("above %v, the value of %s", *down, downKey))
 	return thresholds{up: float64(*up) / divisor, down: float64(*down) / divisor, unit: 1, growsAtUp: true, shrinksAtDown: true}, p.Err()
 }
 

@@ -3,6 +3,8 @@ package fleet
 import (
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -47,7 +49,7 @@ func (s *Planner) scalesByLoad() bool { return s.OptimizationTarget != "sla" || 
 func (s *Planner) validate() error {
 	var p setting.Problems
 	target, loadSeconds := s.OptimizationTarget, s.LoadAdjustmentIntervalSeconds
-	p.Check(target == "throughput" || target == "latency" || target == "load" || target == "sla", "optimization_target", target, "one of throughput, latency, load, sla")
+	invalid.CheckName(&p, "optimization_target", "target", target, "throughput", "latency", "load", "sla")
 	checkRange(&p, "max_gpu_budget", &s.MaxGPUBudget, -1, 1e9)
 	checkRange(&p, "min_endpoint", &s.MinEndpoint, 1, MaxTarget)
 	checkRange(&p, "prefill_min_endpoint", s.PrefillMinEndpoint, 1, MaxTarget)
@@ -60,23 +62,31 @@ func (s *Planner) validate() error {
 	checkMs(&p, "itl_ms", s.ITLMs, 0.001)
 	checkRange(&p, "max_throughput_scaling_replicas", &s.MaxThroughputScalingReplicas, 1, 1e9)
 	checkRange(&p, "load_scaling_down_sensitivity", &s.LoadScalingDownSensitivity, 0, 100)
-	p.Check(s.forecasts() || s.scalesByLoad(), "enable_load_scaling", false, "true if enable_throughput_scaling is false")
-	const predictors = "constant or kalman: Dynamo's default arima and prophet are not simulated"
+	if !s.forecasts() && !s.scalesByLoad() {
+		neverScales := usererr.New("%s and %s are both false, so the Planner would never scale",
+			usererr.This, usererr.Sibling("enable_throughput_scaling")).
+			Remedy("Set one of them to true.")
+		p.Add(invalid.Setting("enable_load_scaling", false, neverScales))
+	}
+
+	const predictors = "constant or kalman (Dynamo's default arima and prophet are not simulated)"
 	if name := s.LoadPredictor; name != nil {
 		p.Check(*name == "constant" || *name == "kalman", "load_predictor", *name, predictors)
 	}
 	if seconds := s.ThroughputAdjustmentIntervalSeconds; s.forecasts() && loadSeconds > 0 {
 		const key = "throughput_adjustment_interval_seconds"
-		p.Check(s.LoadPredictor != nil, "load_predictor", "missing", predictors)
-		p.Check(seconds > 0 && seconds%loadSeconds == 0, key, seconds, fmt.Sprintf("a multiple of load_adjustment_interval_seconds, %d", loadSeconds))
-		p.Check(seconds != loadSeconds || !s.EnableLoadScaling, key, seconds, "more than load_adjustment_interval_seconds, because load scaling is on")
+		if s.LoadPredictor == nil {
+			p.Add(missingError("load_predictor", predictors))
+		}
+		p.Check(seconds > 0 && seconds%loadSeconds == 0, key, seconds, fmt.Sprintf("a positive multiple of %d, the value of load_adjustment_interval_seconds", loadSeconds))
+		p.Check(seconds != loadSeconds || !s.EnableLoadScaling, key, seconds, "above load_adjustment_interval_seconds while load scaling is on")
 	}
 	return p.Err()
 }
 
 // checkRange validates an optional number.
-func checkRange[N int | float64](p *setting.Problems, field string, n *N, least, most N) {
+func checkRange[N int | float64](p *setting.Problems, field string, n *N, least, most int) {
 	if n != nil {
-		p.Check(*n >= least && *n <= most, field, *n, fmt.Sprintf("a number from %v to %v", least, most))
+		invalid.CheckRange(p, field, *n, least, most)
 	}
 }

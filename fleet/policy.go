@@ -14,8 +14,9 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Policy is an autoscaler.
@@ -81,7 +82,9 @@ var builders = []Builder{{
 }, {
 	Name: Program, Doc: "ask the program that --policy starts", Keys: []string{"min", "max", "interval_ms", "startup_ms"},
 	New: func(Setup) (Policy, error) {
-		return nil, &setting.Error{Field: "policy", Value: Program, Want: "--policy with the command of a scaler"}
+		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, Program), "a program that scales").
+			Remedy("Add its command, such as --policy 'python3 my_scaler.py'.")
+		return nil, invalid.Setting("policy", Program, needs)
 	},
 }}
 

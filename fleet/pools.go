@@ -1,11 +1,11 @@
 package fleet
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Job is the role of a pool.
@@ -56,7 +56,11 @@ func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
 	}
 	wrong := func(field, value string, choices []string) (int, error) {
 		slices.Sort(choices)
-		return 0, &setting.Error{Field: field, Value: cmp.Or(value, "missing"), Want: "one of " + strings.Join(slices.Compact(choices), ", ")}
+		choices = slices.Compact(choices)
+		if value == "" {
+			return 0, missingError(field, usererr.Or(choices))
+		}
+		return 0, invalid.Setting(field, value, usererr.Unknown(usererr.This, field, value, choices))
 	}
 	switch n := len(found); {
 	case n == 1:

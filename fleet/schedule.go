@@ -7,6 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -56,16 +58,17 @@ func (s *Schedule) Tick(now *Snapshot, targets []int) float64 {
 
 // readSchedule reads the rows of the file that apply to the pool.
 func readSchedule(s Setup) (Policy, error) {
-	const want = "a CSV file with the columns time_ms and target"
+	const columns = "time_ms and target"
 	if s.Path == "" {
-		return nil, &setting.Error{Field: "path", Value: "missing", Want: want}
+		return nil, missingError("path", "the schedule, a CSV file with the columns "+columns)
 	}
-	t, err := readTable(s.Path, want)
+	t, err := readTable(s.Path, columns)
 	if err != nil {
 		return nil, err
 	}
 	if t.Len() == 0 {
-		return nil, fmt.Errorf("%s: no rows: want %s", s.Path, want)
+		return nil, usererr.New("the schedule has no rows").At(s.Path).
+			Remedy("Write a header with the columns %s, and a row such as 60000,4 for each change.", columns)
 	}
 	most := optional.Or(s.Max, MaxTarget)
 	time, target := columnOf(t, "time_ms", "at_ms"), columnOf(t, "target", "instances", "num_instances", "replicas")
@@ -78,8 +81,8 @@ func readSchedule(s Setup) (Policy, error) {
 		step := Step{r.Number(time), r.Int(target)}
 		var p setting.Problems
 		checkMs(&p, time, &step.AtMs, 0)
-		p.Check(step.AtMs >= last.AtMs, time, step.AtMs, fmt.Sprintf("a time not before that of line %d, %s", lastLine, plain(last.AtMs)))
-		p.Check(step.Target >= s.Min && step.Target <= most, target, step.Target, fmt.Sprintf("from min, %d, to max, %d", s.Min, most))
+		p.Check(step.AtMs >= last.AtMs, time, step.AtMs, fmt.Sprintf("at least %s, the time of line %d", plain(last.AtMs), lastLine))
+		p.Check(step.Target >= s.Min && step.Target <= most, target, step.Target, fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, most))
 		failRow(r, p.Err())
 		// A repeated target replaces lost instances; a repeated 0 does nothing.
 		if lastLine == 0 || step.Target > 0 || last.Target > 0 {
@@ -104,10 +107,12 @@ func (s *Setup) applies(r *table.Row) bool {
 }
 
 // readTable reads a CSV file and blames the key path if it cannot be opened.
-func readTable(path, want string) (*table.Table, error) {
+func readTable(path, columns string) (*table.Table, error) {
 	f, err := input.Open(path)
 	if err != nil {
-		return nil, &setting.Error{Field: "path", Value: path, Want: fmt.Sprintf("%s (%v)", want, err)}
+		unreadable := usererr.New("%s names a file that cannot be read: %v", usererr.This, err).
+			Remedy("Name a CSV file with the columns %s.", columns)
+		return nil, invalid.Setting("path", path, unreadable)
 	}
 	defer f.Close()
 	return table.Read(path, f)
@@ -121,7 +126,7 @@ func columnOf(t *table.Table, names ...string) string {
 // failRow converts setting errors into errors of the row's cells.
 func failRow(r *table.Row, err error) {
 	for _, e := range setting.All(err) {
-		r.Fail(e.Field, plain(e.Value), e.Want)
+		r.Refuse(e.Field, e.Message())
 	}
 }
 

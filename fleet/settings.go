@@ -2,9 +2,10 @@ package fleet
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -71,26 +72,27 @@ func (s Settings) Validate(policy string) error {
 	}
 	_, known := find(policy)
 	if !known {
-		p.Check(false, "policy", policy, "one of "+strings.Join(setting.Nearest(policy, names), ", "))
+		p.Add(invalid.Setting("policy", policy, usererr.Unknown(usererr.This, "scaling policy", policy, names)))
 	}
 	s.Parameters = nil // only the common keys are compared with the zero value
 	if s == (Settings{}) && policy == None {
 		return nil
 	}
-	p.Check(s.Min >= 0 && s.Min <= MaxTarget, "min", s.Min, fmt.Sprintf("a number of instances, from 0 to %d", MaxTarget))
-	if s.Max != nil {
-		p.Check(*s.Max >= 1 && *s.Max <= MaxTarget, "max", *s.Max, fmt.Sprintf("a number of instances, from 1 to %d", MaxTarget))
-		p.Check(*s.Max < 1 || s.Min <= *s.Max, "min", s.Min, fmt.Sprintf("at most max, %d", *s.Max))
+	invalid.CheckRange(&p, "min", s.Min, 0, MaxTarget)
+	checkRange(&p, "max", s.Max, 1, MaxTarget)
+	if s.Max != nil && *s.Max >= 1 && s.Min > *s.Max {
+		valid := usererr.Words("at most %d, the value of %s", *s.Max, usererr.Sibling("max"))
+		p.Add(invalid.Setting("min", s.Min, usererr.Invalid(usererr.This, s.Min, valid)))
 	}
 	checkMs(&p, "interval_ms", &s.IntervalMs, 1)
 	checkMs(&p, "startup_ms", &s.StartupMs, 0)
 	checkMs(&p, "cooldown_ms", &s.CooldownMs, 0)
-	p.Check(s.Hysteresis >= 0 && s.Hysteresis < 1, "hysteresis", s.Hysteresis, "a share from 0 to below 1")
-	p.Check(s.TargetUtilization > 0 && s.TargetUtilization <= 1, "target_utilization", s.TargetUtilization, "a share above 0, at most 1")
-	p.Check(s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy", "metric", s.Metric, "one of auto, occupancy, busy")
-	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12, "waiting_per_instance", s.WaitingPerInstance, "a number above 0, at most 1e12")
-	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "a number above 0, at most 100")
-	p.Check(s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "a share from 0 to below 1")
+	invalid.CheckFraction(&p, s.Hysteresis >= 0 && s.Hysteresis < 1, "hysteresis", s.Hysteresis, "from 0 to below 1")
+	invalid.CheckFraction(&p, s.TargetUtilization > 0 && s.TargetUtilization <= 1, "target_utilization", s.TargetUtilization, "above 0 and at most 1")
+	p.Check(s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy", "metric", s.Metric, "auto, occupancy or busy")
+	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12, "waiting_per_instance", s.WaitingPerInstance, "above 0 and at most 1e12")
+	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "above 0 and at most 100")
+	invalid.CheckFraction(&p, s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "from 0 to below 1")
 	if s.HPA != (HPA{}) || policy == hpaName {
 		p.Under("hpa", s.HPA.validate())
 	}
@@ -103,6 +105,18 @@ func (s Settings) Validate(policy string) error {
 // checkMs validates an optional time.
 func checkMs(p *setting.Problems, field string, ms *float64, least float64) {
 	if ms != nil {
-		p.Check(*ms >= least && *ms <= maxMs, field, *ms, fmt.Sprintf("a time in ms, from %v to 1e11", least))
+		p.Check(*ms >= least && *ms <= maxMs, field, *ms, fmt.Sprintf("from %v to 1e11 ms", least))
 	}
+}
+
+// missingError asks for a setting, and describes its value.
+func missingError(field, description string) error {
+	return invalid.Setting(field, "missing", usererr.Missing(usererr.This).Remedy("Set it to %s.", description))
+}
+
+// policyConflictError refuses a policy that cannot work with another setting.
+func policyConflictError(policy string, other usererr.Key, reason string) error {
+	conflict := usererr.Conflict(usererr.Words("%s %s", usererr.This, policy), other).Because("%s", reason).
+		Remedy("Choose another policy. To list them, run: reprise catalog scaling")
+	return invalid.Setting("policy", policy, conflict)
 }

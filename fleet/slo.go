@@ -5,8 +5,9 @@ import (
 	"sort"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 func init() {
@@ -68,7 +69,7 @@ func splitE2E(c *Completion) (ms, prefill, decode float64) {
 
 func newSLO(s Setup) (Policy, error) {
 	if len(s.SLA.OwnTargets()) > 0 {
-		return nil, &setting.Error{Field: "policy", Value: "slo", Want: "another policy beside sla.classes: this one sees the latencies of all classes together"}
+		return nil, policyConflictError("slo", "sla.classes", "that policy sees the latencies of all classes together")
 	}
 	o := &slo{tracker: tracker{Setup: s}, margin: newMargin(), history: []loadUntil{{}}}
 	o.rule = o.wanted
@@ -89,11 +90,13 @@ func newSLO(s Setup) (Policy, error) {
 		add(true, goal{name: "E2E", split: splitE2E}, s.SLA.E2EMs)
 	}
 	if o.goals == nil {
-		keys := "sla.ttft_ms, sla.tpot_ms or sla.e2e_ms"
+		latencies := "TTFT, TPOT or end-to-end latency"
 		if s.Pool.Job == Prefill {
-			keys = "sla.ttft_ms or sla.e2e_ms for the prefill pool"
+			latencies = "TTFT or end-to-end latency for the prefill pool"
 		}
-		return nil, &setting.Error{Field: "policy", Value: "slo", Want: "an SLO beside it: " + keys}
+		needs := usererr.Needs(usererr.Words("%s slo", usererr.This), "an SLO on "+latencies).
+			Remedy("Add one, such as %s.", usererr.Key("sla.ttft_ms").To(2000))
+		return nil, invalid.Setting("policy", "slo", needs)
 	}
 	return o, nil
 }

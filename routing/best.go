@@ -1,6 +1,10 @@
 package routing
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
 
 // Best tracks the offered target with the lowest score. Ties go to the lower load, then the lower
 // id. Loads are read only to break a tie.
@@ -49,4 +53,9 @@ func (b *Best) Choice(r *Request, reason string) (Choice, error) {
 // noTargetError returns the error for a request that no target can take.
 func noTargetError(r *Request) error {
 	return fmt.Errorf("request %d: no instance takes requests", r.Row)
+}
+
+// noSuchRankError returns the error for a request that asks for a rank beyond those of its server.
+func noSuchRankError(r *Request, numRanks int) error {
+	return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, numRanks-1)
 }

@@ -1,9 +1,8 @@
 package routing
 
 import (
-	"errors"
-
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Program is the mode of a router that is a separate program. Settings never name the program's command, so [New] and
@@ -18,7 +17,8 @@ func init() {
 
 type noProgram struct{}
 
-var errNoProgram = errors.New("the router is a program, and none was given: want --policy")
+var errNoProgram = usererr.New("the router is a program, but none was given").
+	Remedy("Add its command, such as --policy 'python3 my_router.py'.")
 
 func (noProgram) Needs() Needs { return Views }
 

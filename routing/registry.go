@@ -2,12 +2,12 @@ package routing
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -108,12 +108,13 @@ func (g registry[New]) check(mode string, p *setting.Problems) {
 		known = append(known, listed.Mode)
 	}
 	if g.find(mode) == nil {
-		p.Check(false, "mode", mode, "one of "+invalid.Among(mode, setting.Nearest(mode, known), "reprise catalog routers"))
+		unknown := usererr.Unknown(usererr.This, "router", mode, known).Remedy("To list the routers, run: reprise catalog routers")
+		p.Add(invalid.Setting("mode", mode, unknown))
 	}
 }
 
-// without returns an error if the named policy needs something in missing. The error lists the policies that do not.
-func (g registry[New]) without(mode string, missing Needs, needs func(*Policy[New]) Needs) error {
+// without returns a message if the named policy needs something in missing, or nil. It lists the policies that do not.
+func (g registry[New]) without(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
 	lacks := needs(g.mustFind(mode)) & missing
 	if lacks == 0 {
 		return nil
@@ -124,6 +125,6 @@ func (g registry[New]) without(mode string, missing Needs, needs func(*Policy[Ne
 			modes = append(modes, p.Mode)
 		}
 	}
-	return &setting.Error{Field: "mode", Value: mode, Want: fmt.Sprintf(
-		"a mode that does not need %s, which this run lacks: one of %s", lacks.describe(missing), invalid.Among(mode, modes, "reprise catalog routers"))}
+	return usererr.Needs(usererr.Words("%s %s", usererr.This, mode), lacks.describe(missing)+", which this run lacks").
+		Remedy("Use %s.", usererr.Or(modes))
 }

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
@@ -60,7 +59,7 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	if r.Rank >= 0 { // the request asks for a rank, so the rank cursor stays
 		rank = int(r.Rank)
 		if rank >= len(w.targets) {
-			return Choice{}, fmt.Errorf("request %d: asks for data-parallel rank %d of %d", r.Row, rank, len(w.targets))
+			return Choice{}, noSuchRankError(r, len(w.targets))
 		}
 	} else {
 		w.rank = rank + 1

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -53,13 +55,13 @@ func (s Settings) Validate() error {
 	checkNotNegative(&p, "load_alpha", s.LoadAlpha)
 	checkNotNegative(&p, "score_alpha", s.ScoreAlpha)
 	checkNotNegative(&p, "score_beta", s.ScoreBeta)
-	p.Check(s.PrefixK >= 1, "prefix_k", s.PrefixK, "a number of blocks, at least 1")
-	p.Check(s.AffinityFanOut >= 0, "affinity_fan_out", s.AffinityFanOut, "a number of instances, or 0")
+	p.Check(s.PrefixK >= 1, "prefix_k", s.PrefixK, "at least 1 block")
+	p.Check(s.AffinityFanOut >= 0, "affinity_fan_out", s.AffinityFanOut, "at least 0 instances")
 	checkNotNegative(&p, "precise_probe_latency_us", s.PreciseProbeLatencyUs)
-	p.Check(s.PreciseProbeTopK >= 1, "precise_probe_topk", s.PreciseProbeTopK, "a number of instances, at least 1")
+	p.Check(s.PreciseProbeTopK >= 1, "precise_probe_topk", s.PreciseProbeTopK, "at least 1 instance")
 	const most = 1 << 16
-	p.Check(s.InstancesPerServer >= 0 && s.InstancesPerServer <= most, "instances_per_server", s.InstancesPerServer, "a number from 0 to 65536")
-	p.Check(s.APIServerCount >= 0 && s.APIServerCount <= most, "api_server_count", s.APIServerCount, "a number from 0 to 65536")
+	invalid.CheckRange(&p, "instances_per_server", s.InstancesPerServer, 0, most)
+	invalid.CheckRange(&p, "api_server_count", s.APIServerCount, 0, most)
 	s.check(&p)
 	s.checkCacheAware(&p)
 	s.checkLLMD(&p, s.Mode == "llm_d")
@@ -70,14 +72,16 @@ func (s Settings) Validate() error {
 // [Prices]. The error lists the modes that would work. The settings must be valid.
 func (s Settings) Without(missing Needs) error {
 	needs := func(p *LocalPolicy) Needs { return newLocal(p, s, nil).Needs() }
-	err := locals.without(s.Mode, missing, needs)
-	if refused, ok := err.(*setting.Error); ok {
-		s.Profile = OptimizedBaseline // try again with the profile of llm_d that needs no gauges
-		if needs(locals.mustFind(s.Mode))&missing == 0 {
-			refused.Want += "; or profile=" + OptimizedBaseline
-		}
+	message := locals.without(s.Mode, missing, needs)
+	if message == nil {
+		return nil
 	}
-	return err
+
+	s.Profile = OptimizedBaseline // try again with the profile of llm_d that needs no gauges
+	if needs(locals.mustFind(s.Mode))&missing == 0 {
+		message = message.Remedy("To keep this router, add %s.", usererr.Sibling("profile").To(OptimizedBaseline))
+	}
+	return invalid.Setting("mode", s.Mode, message)
 }
 
 // profileOf maps each key of llm_d that only one profile reads to that profile.
@@ -133,8 +137,11 @@ func (s GlobalSettings) Validate() error {
 	checkNotNegative(&p, "load_weight", s.LoadWeight)
 	checkNotNegative(&p, "cache_weight", s.CacheWeight)
 	weightless := s.LengthPenaltyWeight == 0 && s.LoadWeight == 0 && s.CacheWeight == 0
-	p.Check(s.Mode != "bucket_score" || !weightless, "length_penalty_weight", s.LengthPenaltyWeight,
-		"a number above 0 here, in load_weight or in cache_weight: bucket_score needs one of them")
+	if s.Mode == "bucket_score" && weightless {
+		needs := usererr.Needs("the router bucket_score", "a weight above 0, but all three are 0").
+			Remedy("Raise %s, %s or %s.", usererr.This, usererr.Sibling("load_weight"), usererr.Sibling("cache_weight"))
+		p.Add(invalid.Setting("length_penalty_weight", s.LengthPenaltyWeight, needs))
+	}
 	checkChoice(&p, "distance", s.Distance, ratioDistance, widthDistance)
 	checkChoice(&p, "load_basis", s.LoadBasis, capacityBasis, slotsBasis)
 	checkNotNegative(&p, "spill_load", s.SpillLoad)
@@ -145,17 +152,19 @@ func (s GlobalSettings) Validate() error {
 // Without is [Settings.Without] for the global router.
 func (s GlobalSettings) Without(missing Needs) error {
 	needs := func(p *GlobalPolicy) Needs { return newGlobal(p, s).Needs() }
-	err := globals.without(s.Mode, missing, needs)
-	if refused, ok := err.(*setting.Error); ok {
-		s.CacheWeight = 0 // try again without the term of bucket_score that reads prefixes
-		if needs(globals.mustFind(s.Mode))&missing == 0 {
-			refused.Want += "; or a cache_weight of 0"
-		}
+	message := globals.without(s.Mode, missing, needs)
+	if message == nil {
+		return nil
 	}
-	return err
+
+	s.CacheWeight = 0 // try again without the term of bucket_score that reads prefixes
+	if needs(globals.mustFind(s.Mode))&missing == 0 {
+		message = message.Remedy("To keep this router, add %s.", usererr.Sibling("cache_weight").To(0))
+	}
+	return invalid.Setting("mode", s.Mode, message)
 }
 
 // checkNotNegative records a problem unless a value is finite and ≥ 0.
 func checkNotNegative(p *setting.Problems, field string, v float64) {
-	p.Check(v >= 0 && v <= math.MaxFloat64, field, v, "a finite number, at least 0")
+	p.Check(v >= 0 && v <= math.MaxFloat64, field, v, "a finite number of at least 0")
 }

@@ -3,6 +3,7 @@ package routing
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -63,13 +64,13 @@ func llmdDefaults() LLMDSettings {
 func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 	checkChoice(p, "gateway", s.Gateway, VLLMRouter, SGLangRouter, SMG)
 	checkShare(p, "cache_threshold", s.CacheThreshold)
-	p.Check(s.BalanceAbsThreshold >= 0, "balance_abs_threshold", s.BalanceAbsThreshold, "a number of requests, at least 0")
+	p.Check(s.BalanceAbsThreshold >= 0, "balance_abs_threshold", s.BalanceAbsThreshold, "at least 0 requests")
 	checkWeight(p, "balance_rel_threshold", s.BalanceRelThreshold)
 	if s.EvictionIntervalSecs != nil {
 		checkWeight(p, "eviction_interval_secs", *s.EvictionIntervalSecs)
 	}
 	if s.MaxTreeSize != nil {
-		p.Check(*s.MaxTreeSize >= 1, "max_tree_size", *s.MaxTreeSize, "a number of characters, at least 1, or null")
+		p.Check(*s.MaxTreeSize >= 1, "max_tree_size", *s.MaxTreeSize, "at least 1 character")
 	}
 }
 
@@ -83,17 +84,17 @@ func (s LLMDSettings) checkLLMD(p *setting.Problems, used bool) {
 	checkNotNegative(p, "refresh_metrics_interval_ms", s.RefreshMetricsIntervalMs)
 	checkShare(p, "affinity_threshold", s.AffinityThreshold)
 	checkNotNegative(p, "max_ttft_penalty_ms", s.MaxTTFTPenaltyMs)
-	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "a number of requests, at least 0")
+	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "at least 0 requests")
 	checkShare(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
 	validRate := rate > 0 && rate <= math.MaxFloat64
 	p.Check(validRate || rate == 0 && !used, "peak_prefill_throughput", rate, "a finite number above 0")
-	p.Check(tokens >= 1 || tokens == 0 && !used, "max_prefix_tokens_to_match", tokens, "a number of tokens, at least 1")
+	p.Check(tokens >= 1 || tokens == 0 && !used, "max_prefix_tokens_to_match", tokens, "at least 1 token")
 	if n := s.LRUCapacityPerServer; n != nil {
-		p.Check(*n >= 1 && *n <= math.MaxInt32, "lru_capacity_per_server", *n, "a number of blocks from 1 to 2147483647, or null")
+		p.Check(*n >= 1 && *n <= math.MaxInt32, "lru_capacity_per_server", *n, "from 1 to 2,147,483,647 blocks")
 	}
 }
 
 func checkShare(p *setting.Problems, field string, v float64) {
-	p.Check(v >= 0 && v <= 1, field, v, "a share from 0 to 1")
+	invalid.CheckFraction(p, v >= 0 && v <= 1, field, v, "from 0 to 1")
 }

@@ -5,9 +5,10 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -86,7 +87,7 @@ func (s Settings) ForDecode() Settings {
 func (s KVSettings) check(p *setting.Problems) {
 	checkWeight(p, "overlap_score_credit", s.OverlapScoreCredit)
 	checkWeight(p, "overlap_score_credit_decay", s.OverlapScoreCreditDecay)
-	p.Check(s.HostCacheHitWeight >= 0 && s.HostCacheHitWeight <= 1, "host_cache_hit_weight", s.HostCacheHitWeight, "a number from 0 to 1")
+	checkShare(p, "host_cache_hit_weight", s.HostCacheHitWeight)
 	checkWeight(p, "prefill_load_scale", s.PrefillLoadScale)
 	checkWeight(p, "decode_active_request_weight", s.DecodeActiveRequestWeight)
 	checkWeight(p, "temperature", s.Temperature)
@@ -100,7 +101,11 @@ func (s KVSettings) check(p *setting.Problems) {
 	for i, c := range s.Classes() {
 		at := fmt.Sprintf("policy_classes.%d.", i)
 		first := slices.IndexFunc(s.Classes(), func(o Class) bool { return o.Name == c.Name })
-		p.Check(first == i, at+"name", strconv.Quote(c.Name), fmt.Sprintf("a name of its own: policy_classes[%d] has this one", first))
+		if first != i {
+			duplicate := usererr.New("%s is %q, but policy_classes[%d] already has that name", usererr.This, c.Name, first).
+				Remedy("Rename or remove one of them.")
+			p.Add(invalid.Setting(at+"name", strconv.Quote(c.Name), duplicate))
+		}
 		c.check(p, at)
 	}
 }
@@ -108,14 +113,17 @@ func (s KVSettings) check(p *setting.Problems) {
 var queuePolicies = []string{"fcfs", "lcfs", "wspt"}
 
 func (c *Class) check(p *setting.Problems, at string) {
-	p.Check(c.Name != "", at+"name", "missing", "a class of the trace, or "+DefaultClass)
+	if c.Name == "" {
+		missing := usererr.Missing(usererr.This).Remedy("Set it to a class of the trace, or to %q.", DefaultClass)
+		p.Add(invalid.Setting(at+"name", "missing", missing))
+	}
 	checkChoice(p, at+"queue_policy", c.QueuePolicy, queuePolicies...)
 	if c.BusyFraction != nil {
 		checkNotNegative(p, at+"prefill_busy_threshold_frac", *c.BusyFraction)
 	}
 	count := func(key string, n *int, least int) {
 		if n != nil {
-			p.Check(*n >= least && *n <= math.MaxInt32, at+key, *n, fmt.Sprintf("a whole number from %d to %d, or null", least, math.MaxInt32))
+			invalid.CheckRange(p, at+key, *n, least, math.MaxInt32)
 		}
 	}
 	count("quantum", c.Quantum, 1)
@@ -127,10 +135,12 @@ func (c *Class) check(p *setting.Problems, at string) {
 
 // checkWeight bounds a factor of the cost, so that costs stay finite.
 func checkWeight(p *setting.Problems, field string, v float64) {
-	p.Check(v >= 0 && v <= 1e12, field, v, "a number from 0 to 1e12")
+	p.Check(v >= 0 && v <= 1e12, field, v, "from 0 to 1e12")
 }
 
 // checkChoice accepts one of the choices, or "" for the default.
 func checkChoice(p *setting.Problems, field, v string, choices ...string) {
-	p.Check(v == "" || slices.Contains(choices, v), field, v, "one of "+strings.Join(choices, ", "))
+	if v != "" && !slices.Contains(choices, v) {
+		p.Check(false, field, v, usererr.Or(choices))
+	}
 }

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -111,7 +110,7 @@ func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice,
 	}
 	s := b.ready[b.draws.Below(uint64(len(b.ready)))]
 	if int(r.Rank) >= len(s.ranks) {
-		return Choice{}, fmt.Errorf("request %d: asks for data-parallel rank %d of %d", r.Row, r.Rank, len(s.ranks))
+		return Choice{}, noSuchRankError(r, len(s.ranks))
 	}
 	clients := cmp.Or(b.clients, len(s.ranks))
 	client := int(b.draws.Below(uint64(clients)))

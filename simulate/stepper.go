@@ -140,7 +140,7 @@ func (s *Stepper) Decide() error {
 func (s *Stepper) settle(t float64, rounds int) error {
 	l := &s.loop
 	if rounds > maxRounds {
-		return fmt.Errorf("at %v ms: no progress: %d rounds at one instant", t, rounds)
+		return fmt.Errorf("at %v ms: %w", t, noProgressError(rounds))
 	}
 	if t > l.nowMs {
 		if err := l.samples(math.Nextafter(t, math.Inf(-1))); err != nil {

@@ -5,8 +5,9 @@ import (
 	"math"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -15,21 +16,29 @@ func Check(t trace.Trace, s Settings) error {
 	s.ImplyMode()
 	switch r := t.Report(); {
 	case t.Header().TextOnly:
-		return &setting.Error{Field: "trace.tokenizer", Value: "not set",
-			Want: "the folder with a model's tokenizer.json " + giveTokenizer + ": the trace has text but no token counts"}
+		missing := usererr.New("the trace has text but no token counts, so it needs a model's tokenizer").
+			Advise("trace.tokenizer", "Add --tokenizer DIR, where DIR is the folder with the model's tokenizer.json.")
+		return invalid.Setting("trace.tokenizer", "not set", missing)
 	case r.Calls > math.MaxInt32:
-		return fmt.Errorf("trace: got %d calls, expected at most %d", r.Calls, math.MaxInt32)
+		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647", human.Count(float64(r.Calls))).
+			Remedy("Cut out a part of it with reprise trace slice.")
 	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scale() != 1): // a single task starts at once
 		return refuseUntimed(t)
 	case s.Mode == ModeTrace && s.span(r) > trace.MaxMs:
-		return &setting.Error{Field: "arrival.speedup", Value: s.Speedup,
-			Want: fmt.Sprintf("a larger value: the last task would arrive at %v ms, more than %g", s.span(r), float64(trace.MaxMs))}
+		return arrivesTooLateError("arrival.speedup", s.Speedup, s.span(r))
 	case s.Mode == ModeTrace && s.Turns == TurnsRecorded:
 		return checkRecordedStarts(t)
 	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these may lengthen pauses; ":" is in scaled:X and fixed:MS
 		return checkPauses(t, s)
 	}
 	return nil
+}
+
+// arrivesTooLateError blames the setting that delays the last task to lastMs, beyond the longest run.
+func arrivesTooLateError(field string, value, lastMs float64) error {
+	tooLate := usererr.New("%s is %v, so the last task would arrive at %v ms, beyond the limit of %g ms",
+		usererr.This, value, lastMs, float64(trace.MaxMs))
+	return invalid.Setting(field, value, tooLate.Remedy("Raise %s.", usererr.This))
 }
 
 // refuseUntimed returns an error that names the first untimed task.
@@ -43,11 +52,17 @@ func refuseUntimed(t trace.Trace) error {
 		if len(task.Nodes) == 1 {
 			name = task.Nodes[0].ID
 		}
-		want := fmt.Sprintf("an arrival timestamp of each task (%d of %d have none, the first is %q, line %d), or mode concurrency",
-			r.Untimed, r.Tasks, name, task.Nodes[0].Line)
-		hints := append([]string{want, "--rate R or --concurrency N runs a trace without times, and --arrival burst a batch job",
-			"if each row stands for many requests, leave out the file, and give --input, --output and --rate"}, r.Notes...)
-		return &setting.Error{Field: "arrival.mode", Value: ModeTrace, Want: strings.Join(hints, "\n  ")}
+
+		untimed := usererr.New("the trace has no arrival time for %s of its %s (the first is %q, line %d)",
+			human.Count(float64(r.Untimed)), human.Plural(r.Tasks, human.Task(r.Calls == r.Tasks)), name, task.Nodes[0].Line).
+			Remedy("Set the load with %s or %s, or run a batch job with %s.",
+				usererr.Key("arrival.rate").To(2), usererr.Key("arrival.concurrency").To(8), usererr.Key("arrival.process").To("burst")).
+			Remedy("If each row stands for many requests, leave out the file, and give %s, %s and %s.",
+				usererr.Key("trace.input"), usererr.Key("trace.output"), usererr.Key("arrival.rate"))
+		for _, note := range r.Notes {
+			untimed = untimed.Remedy("Note: %s", note)
+		}
+		return invalid.Setting("arrival.mode", ModeTrace, untimed)
 	})
 }
 
@@ -87,9 +102,11 @@ func checkRecordedStarts(t trace.Trace) error {
 	if lacking == 0 || err != nil {
 		return err
 	}
-	return &setting.Error{Field: "arrival.turns", Value: TurnsRecorded,
-		Want: fmt.Sprintf("recorded.start_ms of each call that waits for others (%d have none, the first is node %q, line %d), or after_previous",
-			lacking, first.ID, first.Line)}
+
+	missing := usererr.New("%s recorded needs each later call's recorded.start_ms, but the trace lacks it for %s (the first is %q, line %d)",
+		usererr.This, human.Plural(lacking, "call"), first.ID, first.Line).
+		Remedy("Remove %s, so that each call starts after those that it depends on.", usererr.This)
+	return invalid.Setting("arrival.turns", TurnsRecorded, missing)
 }
 
 // lacksRecordedStart reports whether a call with dependencies has no recorded start.
@@ -135,9 +152,11 @@ func checkTask(t *trace.Task, speedup float64) error {
 func orderError(t *trace.Task, i, from int32) error {
 	n := &t.Nodes[i]
 	if path := findPath(t, from, i, make([]bool, len(t.Nodes))); path != nil {
-		return fmt.Errorf("line %d: node %q: after: got %s, expected no dependency cycle", n.Line, n.ID, n.ID+path.String())
+		return usererr.New("line %d: node %q is part of a dependency cycle: %s", n.Line, n.ID, n.ID+path.String()).
+			Remedy(`Remove one of these dependencies from "after".`)
 	}
-	return fmt.Errorf("line %d: node %q: after: got node number %d of the task, expected one of the %d above it", n.Line, n.ID, from, i)
+	return usererr.New(`line %d: "after" of node %q must name one of the %d nodes above it, but names number %d of the task`,
+		n.Line, n.ID, i, from)
 }
 
 // dependencyPath lists node ids, each of which depends on the next.
@@ -175,13 +194,12 @@ func findPath(t *trace.Task, from, goal int32, seen []bool) dependencyPath {
 func checkPause(n *trace.Node, field string, ms, speedup float64) error {
 	switch {
 	case !(ms >= 0 && finite(ms)):
-		return fmt.Errorf("line %d: node %q: %s: got %v, expected a finite number of at least 0", n.Line, n.ID, field, ms)
+		return usererr.Invalid(fmt.Sprintf("line %d: %s of node %q", n.Line, field, n.ID), ms, "a finite number of at least 0")
 	case ms/speedup > trace.MaxMs:
-		return fmt.Errorf("line %d: node %q: %s: got %v at speedup %v, expected at most %g ms", n.Line, n.ID, field, ms, speedup, float64(trace.MaxMs))
+		return usererr.New("line %d: %s of node %q is %v, which at a speedup of %v exceeds the limit of %g ms",
+			n.Line, field, n.ID, ms, speedup, float64(trace.MaxMs))
 	}
 	return nil
 }
 
 func finite(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }
-
-var giveTokenizer = advice.Declare("trace.tokenizer", "(--tokenizer DIR)")

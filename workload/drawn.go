@@ -2,10 +2,11 @@ package workload
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -31,16 +32,39 @@ func (s Settings) checkDrawn(p *setting.Problems) {
 	if process == nil || s.Users != nil { // checkUsers refuses a process beside users
 		return
 	}
-	for _, e := range setting.All(process.Validate()) {
-		p.Check(false, e.Field, e.Value, e.Want)
+	p.Add(process.Validate())
+
+	if s.Capped() && s.SnapshotSeed != nil {
+		p.Add(invalid.Setting("snapshot_seed", "set", s.needsClosedLoop()))
 	}
-	if s.Capped() {
-		const want = "nothing with sampled arrivals"
-		p.Check(s.SnapshotSeed == nil, "snapshot_seed", "set", want)
-		p.Check(s.IdleCaps == nil || s.IdleCaps.GlobalS == nil, "idle_caps.global_s", "set", want)
+	if s.Capped() && s.IdleCaps != nil && s.IdleCaps.GlobalS != nil {
+		p.Add(invalid.Setting("idle_caps.global_s", "set", s.needsClosedLoop()))
 	}
-	p.Check(s.Speedup == 1, "speedup", s.Speedup, "1 with sampled arrivals: change the rate instead")
-	p.Check(s.Turns != TurnsRecorded, "turns", s.Turns, "after_previous with sampled arrivals")
+
+	const reason = "sampled arrivals replace the recorded times"
+	if s.Speedup != 1 {
+		conflict := usererr.Conflict(usererr.This, s.drawnArrivalsKey()).Because(reason).Remedy("Remove %s.", usererr.This)
+		if s.Rate != nil {
+			conflict = conflict.Remedy("For another load, change %s.", usererr.Sibling("rate"))
+		}
+		p.Add(invalid.Setting("speedup", s.Speedup, conflict))
+	}
+	if s.Turns == TurnsRecorded {
+		p.Add(invalid.Setting("turns", s.Turns, valueConflictWith(s.Turns, s.drawnArrivalsKey(), reason)))
+	}
+}
+
+// drawnArrivalsKey returns the setting by which the user asked for sampled arrivals.
+func (s Settings) drawnArrivalsKey() usererr.Sibling {
+	switch {
+	case s.Rate != nil:
+		return "rate"
+	case s.Process != "":
+		return "process"
+	case s.CV != nil:
+		return "cv"
+	}
+	return "smoothness"
 }
 
 // Drawn returns t with arrivals drawn from a process, or t itself for a nil process.
@@ -62,7 +86,7 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 		d.report.LastMs = times.Next()
 	}
 	if d.report.LastMs > trace.MaxMs {
-		return nil, &setting.Error{Field: "arrival.rate", Value: process.Rate(), Want: fmt.Sprintf("a larger value: the last task would arrive after %g ms", float64(trace.MaxMs))}
+		return nil, arrivesTooLateError("arrival.rate", process.Rate(), d.report.LastMs)
 	}
 	return d, nil
 }

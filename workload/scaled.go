@@ -3,11 +3,12 @@ package workload
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/setting"
@@ -148,6 +149,8 @@ func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits)
 	if started <= most {
 		return nil
 	}
-	return &setting.Error{Field: "arrival.scale", Value: factor, Want: fmt.Sprintf(
-		"at most %s for this trace, or a shorter trace: a fleet that falls behind holds every copy in memory, and the limit is %g GB", human.Count(math.Floor(most)), maxCopyBytes/1e9)}
+
+	tooLarge := usererr.Invalid(usererr.This, factor, "at most "+human.Count(math.Floor(most))+" for this trace").
+		Remedy("Lower it, or use a shorter trace. A fleet that falls behind holds every copy in memory, and the limit is %g GB.", maxCopyBytes/1e9)
+	return invalid.Setting("arrival.scale", factor, tooLarge)
 }

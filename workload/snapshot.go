@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -181,7 +182,8 @@ func (d *Driver) checkPrimed(f sentCall, status metrics.Status) {
 	hasWarmUp := d.profile != nil && d.profile.users != nil
 	harmless := status == metrics.Completed || status == metrics.Rejected || hasWarmUp
 	if d.primingSlots > 0 && !harmless && !d.halted() {
-		d.err = fmt.Errorf("arrival.snapshot_seed: priming call %s ended as %v, so the snapshot is not valid", f.run.task.Nodes[f.node].ID, status)
+		d.err = usererr.New("the snapshot's cache is not filled, because the priming call %s ended as %v", f.run.task.Nodes[f.node].ID, status).
+			Remedy("Remove --snapshot-seed (arrival.snapshot_seed) to start with an empty cache.")
 	}
 }
 

@@ -1,9 +1,9 @@
 package workload
 
 import (
-	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -52,7 +52,7 @@ func (tt *timetable) at(recordedMs float64) float64 {
 
 func (tt *timetable) setNext(t *trace.Task) error {
 	if !(t.ReleaseMs >= tt.releaseMs && finite(t.ReleaseMs)) {
-		return fmt.Errorf("task %q: release: got %v ms, expected a finite time, at least %v ms: tasks come in order of time",
+		return usererr.New("tasks must come in order of time, but task %q is released at %v ms and not at a finite time from %v ms on",
 			t.ID, t.ReleaseMs, tt.releaseMs)
 	}
 	tt.releaseMs = t.ReleaseMs

@@ -7,6 +7,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
@@ -29,22 +31,30 @@ const warmUpShare = 0.25
 
 // checkUsers checks the settings of a population.
 func (s Settings) checkUsers(p *setting.Problems) {
-	const want = "nothing with a number of users, which already sets the load and how it starts"
+	const reason = "both set the load"
 	p.Check(*s.Users >= 1, "users", *s.Users, "at least 1")
 	if s.Concurrency != nil {
-		p.Check(false, "concurrency", *s.Concurrency, want)
+		p.Add(invalid.Setting("concurrency", *s.Concurrency, conflictWith("users", reason)))
 	}
 	if s.MaxInFlight != nil {
-		p.Check(false, "max_in_flight", *s.MaxInFlight, want)
+		p.Add(invalid.Setting("max_in_flight", *s.MaxInFlight, conflictWith("users", reason)))
 	}
 	if s.SnapshotSeed != nil {
-		p.Check(false, "snapshot_seed", *s.SnapshotSeed, want)
+		p.Add(invalid.Setting("snapshot_seed", *s.SnapshotSeed, conflictWithStartOfUsers()))
 	}
 	if s.Rate != nil {
-		p.Check(false, "rate", *s.Rate, want)
+		p.Add(invalid.Setting("rate", *s.Rate, conflictWith("users", reason)))
 	} else if process := s.DrawnArrivals(); process != nil {
-		p.Check(false, "process", process.Process, want)
+		conflict := usererr.Conflict(s.drawnArrivalsKey(), usererr.Sibling("users")).Because("both set when requests arrive").
+			Remedy("Remove one of them.")
+		p.Add(invalid.Setting("process", process.Process, conflict))
 	}
+}
+
+func conflictWithStartOfUsers() *usererr.Error {
+	users := usererr.Sibling("users")
+	return usererr.Conflict(usererr.This, users).Because("each user already starts at a moment of their own").
+		Remedy("Remove %s, or replace %s with %s.", usererr.This, users, usererr.Sibling("concurrency"))
 }
 
 // Steady prepares a run of [Settings].Users, and does nothing for other loads. It returns the tasks that the users
@@ -95,8 +105,10 @@ func checkRepeatable(t trace.Trace, users int) error {
 	if !r.Independent || !timedLog {
 		return nil
 	}
-	return &setting.Error{Field: "arrival.users", Value: users,
-		Want: "a trace with sessions or tasks: this one has single calls at recorded times, so it does not say what one user does; " + scaleUsers}
+
+	noSessions := usererr.New("%s needs a trace with sessions or tasks, but this one has single requests, which do not show what one user does", usererr.This).
+		Advise("arrival.scale", "Replace it with --scale 2 for twice the trace's users, or with --concurrency %d for that many requests at a time.", users)
+	return invalid.Setting("arrival.users", users, noSessions)
 }
 
 // schedule fills in the warm-up, the window and the duration of s.Profile.
@@ -108,15 +120,20 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 	warmUpS := w.WarmUp.Seconds
 	switch {
 	case warmUpS == nil && durationS == nil:
-		return &setting.Error{Field: "metrics.warm_up.tasks", Value: *w.WarmUp.Tasks,
-			Want: "a warm-up in seconds, or a duration of the run as well: users need to know when the run ends"}
+		duration := usererr.Key("arrival.profile.duration_s")
+		endless := usererr.New("%s counts the warm-up in tasks, so a run with %s needs %s to know when it ends",
+			usererr.This, usererr.Key("arrival.users"), duration).
+			Remedy("Add it, such as %s, or give the warm-up as a time.", duration.To(1800))
+		return invalid.Setting("metrics.warm_up.tasks", *w.WarmUp.Tasks, endless)
 	case warmUpS == nil: // a warm-up in tasks, within a set duration, leaves nothing to derive
 	case durationS == nil:
 		callsS := math.Ceil(windowCalls * all.callEveryMs() / 1000 / float64(s.slots()))
 		w.Seconds = cmp.Or(w.Seconds, new(min(max(shortestWindowS, callsS), longestWindowS)))
 		s.Profile.DurationS = new(*warmUpS + *w.Seconds)
 	case *warmUpS >= *durationS:
-		return &setting.Error{Field: "arrival.profile.duration_s", Value: *durationS, Want: fmt.Sprintf("more than the warm-up of %v s", *warmUpS)}
+		tooShort := usererr.Invalid(usererr.This, usererr.Words("%v s", *durationS), fmt.Sprintf("longer than the warm-up of %v s", *warmUpS)).
+			Remedy("Raise it, or shorten %s.", usererr.Key("metrics.warm_up.seconds"))
+		return invalid.Setting("arrival.profile.duration_s", *durationS, tooShort)
 	default:
 		w.Seconds = cmp.Or(w.Seconds, new(*durationS-*warmUpS))
 	}
@@ -187,5 +204,3 @@ func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	}
 	return found
 }
-
-var scaleUsers = advice.Declare("arrival.scale", "--scale F gives F times its users")

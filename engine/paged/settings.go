@@ -7,6 +7,9 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
@@ -84,35 +87,50 @@ func trtllmReference() engine.RuleSet {
 }
 
 func checkTRTLLM(p *setting.Problems, s *engine.Settings) {
-	p.Check(s.BlockSize != 1, "block_size", s.BlockSize, "2 or more")
+	p.Check(s.BlockSize != 1, "block_size", s.BlockSize, "at least 2 for TensorRT-LLM")
 	policy := s.TRTLLM.CapacityPolicy
 	p.Check(policy == "guaranteed_no_evict" || policy == maxUtilization, "trtllm.capacity_scheduler_policy", policy, "guaranteed_no_evict or max_utilization")
 	timeout := optional.Or(s.TRTLLM.AttentionDP.TimeoutIters, 0)
 	batching := optional.Or(s.TRTLLM.AttentionDP.BatchingWaitIters, 0)
-	p.Check(timeout >= 0 && timeout <= math.MaxInt32, "trtllm.attention_dp_config.timeout_iters", timeout, "a number of forward passes, or 0")
-	p.Check(batching >= 0 && batching <= math.MaxInt32, "trtllm.attention_dp_config.batching_wait_iters", batching, "a number of forward passes, or 0")
+	invalid.CheckRange(p, "trtllm.attention_dp_config.timeout_iters", timeout, 0, math.MaxInt32)
+	invalid.CheckRange(p, "trtllm.attention_dp_config.batching_wait_iters", batching, 0, math.MaxInt32)
 }
 
 func checkAISimulate(p *setting.Problems, s *engine.Settings) {
 	checkGroupCadence(p, s)
-	p.Check(s.BlockSize != 1, "block_size", s.BlockSize, "2 or more")
+	p.Check(s.BlockSize != 1, "block_size", s.BlockSize, "at least 2 under the aisimulate rules")
 	mode := s.AISimulate.PreemptionMode
 	p.Check(mode == "lifo" || mode == "fifo", "aisimulate.preemption_mode", mode, "lifo or fifo")
 }
 
 // checkGroupCadence is for the rule sets in which only a data-parallel group has a prefill cadence.
 func checkGroupCadence(p *setting.Problems, s *engine.Settings) {
-	p.Check(s.PrefillScheduleInterval <= 1 || s.DPSize > 1, "prefill_schedule_interval", s.PrefillScheduleInterval, "1 without attention data parallelism")
+	if s.PrefillScheduleInterval > 1 && s.DPSize <= 1 {
+		needs := usererr.Needs(usererr.This, "attention data parallelism under the "+s.Rules+" rules").
+			Remedy("Set %s above 1, or remove the setting.", usererr.Sibling("dp_size"))
+		p.Add(invalid.Setting("prefill_schedule_interval", s.PrefillScheduleInterval, needs))
+	}
 }
 
 func checkVLLM032(p *setting.Problems, s *engine.Settings) {
 	checkVLLM(p, s)
 	checkGroupCadence(p, s)
-	const newer = ", or rules: vllm-0.36"
+
+	refuseNewer := func(field string, value int) {
+		tooNew := usererr.New("%s does not exist in vLLM 0.32", usererr.This).
+			Remedy("Add %s, or remove the setting.", usererr.Sibling("rules").To("vllm-0.36"))
+		p.Add(invalid.Setting(field, value, tooNew))
+	}
 	v := &s.VLLM
-	p.Check(optional.Or(v.AsyncDepth, 2) == 2, "vllm.async_scheduling_depth", optional.Or(v.AsyncDepth, 2), "2"+newer)
-	p.Check(v.MicrobatchMinTokens == nil, "vllm.pp_microbatch_min_tokens", optional.Or(v.MicrobatchMinTokens, 0), "none"+newer)
-	p.Check(v.CacheAwareWindow == 0, "vllm.cache_aware_admission_window", v.CacheAwareWindow, "0"+newer)
+	if depth := optional.Or(v.AsyncDepth, 2); depth != 2 {
+		refuseNewer("vllm.async_scheduling_depth", depth)
+	}
+	if v.MicrobatchMinTokens != nil {
+		refuseNewer("vllm.pp_microbatch_min_tokens", *v.MicrobatchMinTokens)
+	}
+	if v.CacheAwareWindow != 0 {
+		refuseNewer("vllm.cache_aware_admission_window", v.CacheAwareWindow)
+	}
 }
 
 // maxDepth is far beyond any useful number of passes in flight.
@@ -123,24 +141,30 @@ func checkVLLM035(p *setting.Problems, s *engine.Settings) {
 	v := &s.VLLM
 	depth := optional.Or(v.AsyncDepth, 2)
 	usage := optional.Or(v.CacheAwareThreshold, 0)
-	p.Check(depth >= 2 && depth <= maxDepth, "vllm.async_scheduling_depth", depth, fmt.Sprintf("from 2 to %d", maxDepth))
-	p.Check(v.CacheAwareWindow >= 0, "vllm.cache_aware_admission_window", v.CacheAwareWindow, "a number of requests, or 0")
-	p.Check(v.CacheAwareWindow <= 0 || s.EnablePrefixCaching, "vllm.cache_aware_admission_window", v.CacheAwareWindow,
-		"0, or engine.enable_prefix_caching true: the window is sorted by cached prefix")
+	invalid.CheckRange(p, "vllm.async_scheduling_depth", depth, 2, maxDepth)
+	p.Check(v.CacheAwareWindow >= 0, "vllm.cache_aware_admission_window", v.CacheAwareWindow, "at least 0 requests")
+	if v.CacheAwareWindow > 0 && !s.EnablePrefixCaching {
+		needs := usererr.Needs(usererr.This, "prefix caching").Because("the window is sorted by cached prefix").
+			Remedy("Add %s, or remove the setting.", usererr.Sibling("enable_prefix_caching").To(true))
+		p.Add(invalid.Setting("vllm.cache_aware_admission_window", v.CacheAwareWindow, needs))
+	}
+
 	least := optional.Or(v.MicrobatchMinTokens, 0)
-	p.Check(least >= 0 && least <= math.MaxInt32, "vllm.pp_microbatch_min_tokens", least, "a number of tokens, or 0")
-	p.Check(v.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", v.RetentionInterval, "a number of tokens, 0 or -1")
+	invalid.CheckRange(p, "vllm.pp_microbatch_min_tokens", least, 0, math.MaxInt32)
+	p.Check(v.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", v.RetentionInterval, "-1, 0 or a positive number of tokens")
 	if s.Layout.Grouped() && v.RetentionInterval > 0 {
 		unit := kvcache.NewGroups(kvcache.NewPool(0, true), groupRules(s, &rules{})).Unit()
-		p.Check(v.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", v.RetentionInterval, fmt.Sprintf("a multiple of this model's block, %d tokens", unit))
+		p.Check(v.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", v.RetentionInterval, fmt.Sprintf("a multiple of this model's block of %d tokens", unit))
 	}
-	p.Check(usage >= 0 && usage <= 1, "vllm.cache_aware_admission_threshold", usage, "a fraction from 0 to 1")
+	invalid.CheckFraction(p, usage >= 0 && usage <= 1, "vllm.cache_aware_admission_threshold", usage, "from 0 to 1")
 }
 
 // checkVLLM036 adds vLLM's _validate_prefix_cache_retention_interval.
 func checkVLLM036(p *setting.Problems, s *engine.Settings) {
 	if every := s.VLLM.RetentionInterval; every > 0 && s.Layout.Has(capacity.State) {
-		p.Check(false, "vllm.prefix_cache_retention_interval", every, "0 or -1 for a model with Mamba layers, or rules: vllm-0.35")
+		unsupported := usererr.Invalid(usererr.This, every, "0 or -1 for a model with Mamba layers in vLLM 0.36").
+			Remedy("Remove the setting, or add %s.", usererr.Sibling("rules").To("vllm-0.35"))
+		p.Add(invalid.Setting("vllm.prefix_cache_retention_interval", every, unsupported))
 		return
 	}
 	checkVLLM035(p, s)
@@ -149,25 +173,40 @@ func checkVLLM036(p *setting.Problems, s *engine.Settings) {
 // checkVLLM rejects settings that vLLM's SchedulerConfig rejects or that would stall vLLM.
 func checkVLLM(p *setting.Problems, s *engine.Settings) {
 	v := &s.VLLM
-	p.Check(s.NumGPUBlocks != 1, "num_gpu_blocks", s.NumGPUBlocks, "2 or more: one block is never used")
+	p.Check(s.NumGPUBlocks != 1, "num_gpu_blocks", s.NumGPUBlocks, "at least 2 (vLLM leaves one block unused)")
 	p.Check(v.Policy == "fcfs" || v.Policy == "priority", "vllm.policy", v.Policy, "fcfs or priority")
-	p.Check(v.Watermark >= 0 && v.Watermark < 1, "vllm.watermark", v.Watermark, "0 ≤ w < 1")
+	invalid.CheckFraction(p, v.Watermark >= 0 && v.Watermark < 1, "vllm.watermark", v.Watermark, "from 0 to below 1")
 	p.Check(v.LongPrefillTokenThreshold >= 0 && v.LongPrefillTokenThreshold <= math.MaxInt32, "vllm.long_prefill_token_threshold",
-		v.LongPrefillTokenThreshold, fmt.Sprintf("from 0 (off) to %d", math.MaxInt32))
-	if n := v.MaxNumActiveSeqs; n != nil {
-		p.Check(*n > 0 && *n <= s.MaxNumSeqs, "vllm.max_num_active_seqs", *n, "above 0, no more than max_num_seqs")
+		v.LongPrefillTokenThreshold, "from 0 (off) to 2,147,483,647")
+
+	if n := v.MaxNumActiveSeqs; n != nil && (*n < 1 || *n > s.MaxNumSeqs) {
+		p.Add(outsideLimitError("vllm.max_num_active_seqs", *n, "max_num_seqs", s.MaxNumSeqs))
 	}
-	if n := v.MaxNumScheduledTokens; n != nil {
-		p.Check(*n > 0 && *n <= s.MaxNumBatchedTokens, "vllm.max_num_scheduled_tokens", *n, "above 0, no more than max_num_batched_tokens")
+	if n := v.MaxNumScheduledTokens; n != nil && (*n < 1 || *n > s.MaxNumBatchedTokens) {
+		p.Add(outsideLimitError("vllm.max_num_scheduled_tokens", *n, "max_num_batched_tokens", s.MaxNumBatchedTokens))
 	}
 	if budget := optional.Or(v.MaxNumScheduledTokens, s.MaxNumBatchedTokens); s.Speculative != nil {
 		p.Check(s.Speculative.NumTokens < budget, "speculative.num_speculative_tokens", s.Speculative.NumTokens,
-			fmt.Sprintf("less than the token budget of a forward pass, %d", budget))
+			fmt.Sprintf("less than a forward pass's budget of %d tokens", budget))
 	}
 	if s.MaxModelLen == nil {
 		return
 	}
-	p.Check(v.LongPrefillTokenThreshold <= *s.MaxModelLen, "vllm.long_prefill_token_threshold", v.LongPrefillTokenThreshold, "no more than max_model_len")
-	p.Check(s.EnableChunkedPrefill || s.MaxNumBatchedTokens >= *s.MaxModelLen, "max_num_batched_tokens", s.MaxNumBatchedTokens,
-		"at least max_model_len without chunked prefill")
+
+	if v.LongPrefillTokenThreshold > *s.MaxModelLen {
+		p.Add(outsideLimitError("vllm.long_prefill_token_threshold", v.LongPrefillTokenThreshold, "max_model_len", *s.MaxModelLen))
+	}
+	if !s.EnableChunkedPrefill && s.MaxNumBatchedTokens < *s.MaxModelLen {
+		valid := fmt.Sprintf("at least the context length of %s tokens without chunked prefill", human.Count(float64(*s.MaxModelLen)))
+		tooSmall := usererr.Invalid(usererr.This, s.MaxNumBatchedTokens, valid).
+			Remedy("Add %s, lower %s, or turn on %s.",
+				usererr.This.To(*s.MaxModelLen), usererr.Sibling("max_model_len"), usererr.Sibling("enable_chunked_prefill"))
+		p.Add(invalid.Setting("max_num_batched_tokens", s.MaxNumBatchedTokens, tooSmall))
+	}
+}
+
+// outsideLimitError refuses a count that another setting limits.
+func outsideLimitError(field string, count int, limitKey usererr.Sibling, limit int) error {
+	valid := usererr.Words("from 1 to %s, the value of %s", human.Count(float64(limit)), limitKey)
+	return invalid.Setting(field, count, usererr.Invalid(usererr.This, count, valid))
 }

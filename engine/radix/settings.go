@@ -2,14 +2,16 @@ package radix
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -54,15 +56,17 @@ func Resolve(s *engine.Settings) error {
 	common := s.ResolveCommon()
 	checkValues(&own, &s.SGLang)
 	if common == nil && own.Err() == nil {
-		name := s.SGLang.SchedulePolicy
-		own.Check(s.EnablePrefixCaching || !policies[name].needsCache, "schedule_policy", name,
-			"fcfs, or engine.enable_prefix_caching: true: this policy looks at the cache")
+		if name := s.SGLang.SchedulePolicy; policies[name].needsCache && !s.EnablePrefixCaching {
+			needs := usererr.Needs(usererr.Words("%s %s", usererr.This, name), "prefix caching").Because("that policy looks at the cache").
+				Remedy("Turn on %s, or use the policy fcfs.", usererr.Key("engine.enable_prefix_caching"))
+			own.Add(invalid.Setting("schedule_policy", name, needs))
+		}
 		checkChunk(&own, s)
 		if v, isSGLang := versions[s.Rules]; isSGLang {
 			checkSGLang(&own, s, v)
 			checkSecondPool(&top, &own, s)
 		} else {
-			top.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false, "true for backend sglang under rules: aisimulate")
+			top.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false, "true for SGLang under the aisimulate rules")
 			checkAISimulate(&own, s)
 		}
 	}
@@ -72,16 +76,14 @@ func Resolve(s *engine.Settings) error {
 
 // checkValues validates each setting in isolation.
 func checkValues(p *setting.Problems, g *engine.SGLang) {
-	_, known := policies[g.SchedulePolicy]
-	p.Check(known, "schedule_policy", g.SchedulePolicy, "one of fcfs, fifo, lpm, dfs-weight, lof, hrrn, shortest-prefill-first")
-	_, known = evictions[g.EvictionPolicy]
-	p.Check(known, "radix_eviction_policy", g.EvictionPolicy, "one of lru, lfu, slru, priority")
+	invalid.CheckName(p, "schedule_policy", "policy", g.SchedulePolicy, slices.Sorted(maps.Keys(policies))...)
+	invalid.CheckName(p, "radix_eviction_policy", "policy", g.EvictionPolicy, slices.Sorted(maps.Keys(evictions))...)
 	p.Check(g.RetractionPolicy == "length" || g.RetractionPolicy == "priority", "retraction_policy", g.RetractionPolicy, "length or priority")
-	factor := fmt.Sprintf("from 0 to %d", maxFactor)
-	p.Check(g.Conservativeness >= 0 && g.Conservativeness <= maxFactor, "schedule_conservativeness", g.Conservativeness, factor)
-	p.Check(g.AgingFactor >= 0 && g.AgingFactor <= maxFactor, "shortest_prefill_aging_factor", g.AgingFactor, factor)
-	p.Check(g.WindowRatio > 0 && g.WindowRatio <= 1, "swa_full_tokens_ratio", g.WindowRatio, "above 0, at most 1")
-	p.Check(g.StateRatio > 0 && g.StateRatio <= maxFactor, "mamba_full_memory_ratio", g.StateRatio, fmt.Sprintf("above 0, at most %d", maxFactor))
+	invalid.CheckRange(p, "schedule_conservativeness", g.Conservativeness, 0, maxFactor)
+	invalid.CheckRange(p, "shortest_prefill_aging_factor", g.AgingFactor, 0, maxFactor)
+	invalid.CheckFraction(p, g.WindowRatio > 0 && g.WindowRatio <= 1, "swa_full_tokens_ratio", g.WindowRatio, "above 0 and at most 1")
+	p.Check(g.StateRatio > 0 && g.StateRatio <= maxFactor, "mamba_full_memory_ratio", g.StateRatio, "above 0 and at most "+human.Count(maxFactor))
+
 	for _, c := range []struct {
 		key         string
 		n           *int
@@ -101,8 +103,7 @@ func checkValues(p *setting.Problems, g *engine.SGLang) {
 		{"max_mamba_cache_size", g.MaxStates, 1, math.MaxInt32},
 		{"mamba_track_interval", &g.TrackInterval, 1, math.MaxInt32},
 	} {
-		n := optional.Or(c.n, c.least)
-		p.Check(n >= c.least && n <= c.most, c.key, n, fmt.Sprintf("from %d to %d", c.least, c.most))
+		invalid.CheckRange(p, c.key, optional.Or(c.n, c.least), c.least, c.most)
 	}
 }
 
@@ -111,10 +112,11 @@ func checkChunk(p *setting.Problems, s *engine.Settings) {
 	switch n := s.SGLang.ChunkedPrefillSize; {
 	case n == -1:
 	case n <= 0 || n%s.BlockSize != 0 && s.EnableChunkedPrefill:
-		p.Check(false, key, n, fmt.Sprintf("a multiple of engine.block_size, %d, or -1", s.BlockSize))
-	case s.EnableChunkedPrefill:
-		p.Check(n/s.DPSize >= s.BlockSize, key, n,
-			fmt.Sprintf("at least %d: it is divided by engine.dp_size, %d, and each DP rank needs a block", s.DPSize*s.BlockSize, s.DPSize))
+		valid := usererr.Words("-1 (off) or a positive multiple of %d, the value of %s", s.BlockSize, usererr.Key("engine.block_size"))
+		p.Add(invalid.Setting(key, n, usererr.Invalid(usererr.This, n, valid)))
+	case s.EnableChunkedPrefill && n/s.DPSize < s.BlockSize:
+		valid := usererr.Words("at least %d, a block for each of the %d ranks of %s", s.DPSize*s.BlockSize, s.DPSize, usererr.Key("engine.dp_size"))
+		p.Add(invalid.Setting(key, n, usererr.Invalid(usererr.This, n, valid)))
 	}
 }
 
@@ -125,19 +127,43 @@ func checkSGLang(p *setting.Problems, s *engine.Settings, v version) {
 		g.SchedulePolicy = "fcfs"
 	}
 	checkUnset(p, s, func(key string) bool { return slices.Contains(v.unknownKeys, key) })
-	p.Check(!g.Priorities || slices.Contains(v.priorityPolicies, g.SchedulePolicy), "schedule_policy", g.SchedulePolicy,
-		"one of "+strings.Join(v.priorityPolicies, ", ")+" with enable_priority_scheduling under rules: "+s.Rules)
-	p.Check(g.Priorities || g.RetractionPolicy != "priority", "retraction_policy", g.RetractionPolicy, "length, or enable_priority_scheduling: true")
-	p.Check(g.AgingFactor == 0 || policies[g.SchedulePolicy].byWork, "shortest_prefill_aging_factor", g.AgingFactor, "0, or schedule_policy: shortest-prefill-first")
-	p.Check(!g.MixedChunk || chunks(s), "enable_mixed_chunk", true, "false while chunked prefill is off")
-	p.Check(!g.IgnoreEOS || g.MaxNewTokens == nil, "max_new_tokens", optional.Or(g.MaxNewTokens, 0), "null with ignore_eos: such outputs end at their limit")
+
+	priorities := usererr.Sibling("enable_priority_scheduling")
+	if g.Priorities && !slices.Contains(v.priorityPolicies, g.SchedulePolicy) {
+		conflict := usererr.Conflict(usererr.Words("%s %s", usererr.This, g.SchedulePolicy), usererr.Words("%s in %s", priorities, s.Rules)).
+			Remedy("Use the policy %s, or turn off priority scheduling.", usererr.Or(v.priorityPolicies))
+		p.Add(invalid.Setting("schedule_policy", g.SchedulePolicy, conflict))
+	}
+	if !g.Priorities && g.RetractionPolicy == "priority" {
+		needs := usererr.Needs(usererr.Words("%s priority", usererr.This), "priority scheduling").
+			Remedy("Add %s, or use the policy length.", priorities.To(true))
+		p.Add(invalid.Setting("retraction_policy", g.RetractionPolicy, needs))
+	}
+
+	if g.AgingFactor != 0 && !policies[g.SchedulePolicy].byWork {
+		unused := usererr.New("%s applies only to the policy shortest-prefill-first, but the policy is %s", usererr.This, g.SchedulePolicy).
+			Remedy("Add %s, or remove the setting.", usererr.Sibling("schedule_policy").To("shortest-prefill-first"))
+		p.Add(invalid.Setting("shortest_prefill_aging_factor", g.AgingFactor, unused))
+	}
+	if g.MixedChunk && !chunks(s) {
+		needs := usererr.Needs(usererr.This, "chunked prefill, which is off").
+			Remedy("Remove the setting, or turn on %s with %s above 0.",
+				usererr.Key("engine.enable_chunked_prefill"), usererr.Sibling("chunked_prefill_size"))
+		p.Add(invalid.Setting("enable_mixed_chunk", true, needs))
+	}
+	if g.IgnoreEOS && g.MaxNewTokens != nil {
+		ignoreEOS := usererr.Sibling("ignore_eos")
+		conflict := usererr.Conflict(usererr.This, ignoreEOS).Because("each output's length is then its limit").
+			Remedy("Remove %s, or add %s.", usererr.This, ignoreEOS.To(false))
+		p.Add(invalid.Setting("max_new_tokens", *g.MaxNewTokens, conflict))
+	}
 }
 
 func checkAISimulate(p *setting.Problems, s *engine.Settings) {
 	g := &s.SGLang
 	checkUnset(p, s, func(key string) bool { return !slices.Contains(aisimulateKeys, key) })
-	p.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, g.SchedulePolicy), "schedule_policy", g.SchedulePolicy, "fifo or lpm under rules: aisimulate")
-	p.Check(g.ChunkedPrefillSize != -1, "chunked_prefill_size", -1, "a number above 0 under rules: aisimulate")
+	p.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, g.SchedulePolicy), "schedule_policy", g.SchedulePolicy, "fifo or lpm under the aisimulate rules")
+	p.Check(g.ChunkedPrefillSize != -1, "chunked_prefill_size", -1, "above 0 under the aisimulate rules")
 }
 
 // checkUnset rejects non-default values for settings that the rule set does not support.
@@ -146,7 +172,9 @@ func checkUnset(p *setting.Problems, s *engine.Settings, unknown func(key string
 	defaults := reflect.ValueOf(engine.Defaults().SGLang)
 	for i := range given.NumField() {
 		if key := given.Type().Field(i).Tag.Get("yaml"); unknown(key) && !given.Field(i).Equal(defaults.Field(i)) {
-			p.Check(false, key, reflect.Indirect(given.Field(i)).Interface(), "it left out: the rules "+s.Rules+" have no such setting")
+			unsupported := usererr.New("%s does not exist under the %s rules", usererr.This, s.Rules).
+				Remedy("Remove the setting, or change %s.", usererr.Key("engine.rules"))
+			p.Add(invalid.Setting(key, reflect.Indirect(given.Field(i)).Interface(), unsupported))
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -66,11 +68,20 @@ func Holds(s *engine.Settings, tokens int) int {
 func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 	switch window, states := secondPool(s); {
 	case window > 0:
-		own.Check(windowTokens(s) > window+s.BlockSize, "swa_full_tokens_ratio", s.SGLang.WindowRatio,
-			fmt.Sprintf("a larger ratio or engine.num_gpu_blocks: the window pool has %d tokens and needs more than %d", windowTokens(s), window+s.BlockSize))
+		if neededTokens := window + s.BlockSize; windowTokens(s) <= neededTokens {
+			tooSmall := usererr.New("%s is %v, which leaves %d tokens for the sliding-window pool, but one request needs more than %d",
+				usererr.This, s.SGLang.WindowRatio, windowTokens(s), neededTokens).
+				Remedy("Raise it, or raise %s.", usererr.Key("engine.num_gpu_blocks"))
+			own.Add(invalid.Setting("swa_full_tokens_ratio", s.SGLang.WindowRatio, tooSmall))
+		}
 	case states > 0:
-		own.Check(StateCap(s) > 0, "max_mamba_cache_size", states*s.DPSize,
-			fmt.Sprintf("at least %d, the Mamba states of one request per DP rank: set it, or raise mamba_full_memory_ratio", statesPerRequest(s)*s.DPSize))
+		if StateCap(s) <= 0 {
+			minStates := statesPerRequest(s) * s.DPSize
+			valid := fmt.Sprintf("at least %d, the Mamba states of one request per DP rank", minStates)
+			tooSmall := usererr.Invalid(usererr.This, states*s.DPSize, valid).
+				Remedy("Add %s, or leave it unset and raise %s.", usererr.This.To(minStates), usererr.Sibling("mamba_full_memory_ratio"))
+			own.Add(invalid.Setting("max_mamba_cache_size", states*s.DPSize, tooSmall))
+		}
 		chunk := s.Layout.StateChunk
 		fitsGrid := !newStateRules(s).buffered() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
 		top.Check(fitsGrid, "block_size", s.BlockSize,

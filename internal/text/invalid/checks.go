@@ -1,0 +1,42 @@
+package invalid
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// CheckName records a problem unless a setting has one of the known names. The noun says what they name.
+func CheckName(p *setting.Problems, field, noun, name string, knownNames ...string) {
+	switch {
+	case slices.Contains(knownNames, name):
+	case name == "":
+		p.Add(Setting(field, name, usererr.Missing(usererr.This).Remedy("Set it to %s.", usererr.Or(knownNames))))
+	default:
+		p.Add(Setting(field, name, usererr.Unknown(usererr.This, noun, name, knownNames)))
+	}
+}
+
+// CheckRange records a problem unless a setting lies between two whole numbers, inclusive.
+func CheckRange[N int | float64](p *setting.Problems, field string, value N, low, high int) {
+	if value >= N(low) && value <= N(high) {
+		return
+	}
+	p.Check(false, field, value, "from "+human.Count(float64(low))+" to "+human.Count(float64(high)))
+}
+
+// CheckFraction records a problem unless ok. The limits continue "must be a fraction". A value that looks like a
+// percentage gets its fraction as a remedy.
+func CheckFraction(p *setting.Problems, ok bool, field string, value float64, limits string) {
+	if ok {
+		return
+	}
+
+	message := usererr.Invalid(usererr.This, value, "a fraction "+limits)
+	if value >= 2 && value < 100 {
+		message = message.Remedy("For %v %%, write %.10g.", value, value/100)
+	}
+	p.Add(Setting(field, value, message))
+}
