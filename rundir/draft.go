@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -18,7 +19,7 @@ var ErrAborted = errors.New("the run was aborted")
 
 // ErrHoldsRun is wrapped by the error of [Create] if the folder holds a run and overwrite is not
 // set.
-var ErrHoldsRun = errors.New("holds the files of a run")
+var ErrHoldsRun = errors.New("already holds a run")
 
 // Draft is the folder of a run in progress. Close gives all files their final names, and Abort
 // removes them. One goroutine writes; any goroutine may call Abort.
@@ -84,9 +85,10 @@ func create(dir string, overwrite bool) (*Draft, error) {
 	}
 	switch {
 	case len(foreign) > 0:
-		return nil, fmt.Errorf("%s: holds %s: want a new folder, an empty one or a run folder", dir, list(foreign))
+		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, list(foreign)).
+			Remedy("Choose a new folder, an empty one, or the folder of a run.")
 	case len(present) > 0 && !overwrite:
-		return nil, fmt.Errorf("%s: %w (%s): want a new folder, or permission to overwrite it", dir, ErrHoldsRun, list(present))
+		return nil, usererr.New("the folder %s %w", dir, ErrHoldsRun)
 	}
 	return d, nil
 }
@@ -110,7 +112,8 @@ func (d *Draft) makeFolders() error {
 			return err
 		}
 		if _, err := os.Stat(missing[i]); err != nil { // otherwise another process created it meanwhile
-			return fmt.Errorf("%s: a link to nothing: want a folder", missing[i])
+			return usererr.New("%s is a link whose target does not exist", missing[i]).
+				Remedy("Create the target, or choose another folder.")
 		}
 	}
 	return nil
@@ -137,7 +140,7 @@ func list(names []string) string {
 // File starts a file of the run.
 func (d *Draft) File(name string) (*File, error) {
 	if !isRunFile(name) {
-		return nil, fmt.Errorf("%s: want one of %q", name, fileNames)
+		return nil, usererr.Unknown("", "file of a run", name, fileNames[:])
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -223,7 +226,8 @@ func (d *Draft) checkUnchanged() error {
 		info, err := e.Info()
 		known := func(old os.FileInfo) bool { return os.SameFile(old, info) }
 		if err == nil && !isTemporary(e.Name()) && e.Name() != JournalFile && !slices.ContainsFunc(d.old, known) {
-			return fmt.Errorf("%s: another run has written %s meanwhile: want a folder for each", d.dir, e.Name())
+			return usererr.New("another run has written %s into the folder %s meanwhile", e.Name(), d.dir).
+				Remedy("Give each run its own folder.")
 		}
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // File is a file of a [Draft]. It is buffered; its first error is sticky and names the file. Only
@@ -52,9 +54,9 @@ func (f *File) fail(err error) {
 		return
 	}
 	if in, ok := errors.AsType[*fs.PathError](err); ok { // drop the temporary name
-		err = fmt.Errorf("%s: %w", in.Op, in.Err)
+		err = in.Err
 	}
-	f.err = fmt.Errorf("%s: %w", f.path, err)
+	f.err = usererr.New("%s cannot be written: %w", f.path, err)
 }
 
 // close completes the file under its temporary name.

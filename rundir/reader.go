@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -21,8 +22,11 @@ type CellError struct {
 	Want  string
 }
 
-func (e *CellError) Error() string {
-	return fmt.Sprintf("%s:%d: %s: %q: want %s", e.File, e.Line, e.Field, e.Value, e.Want)
+func (e *CellError) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement.
+func (e *CellError) Message() *usererr.Error {
+	return usererr.Invalid(e.Field, e.Value, e.Want).At(fmt.Sprintf("%s:%d", e.File, e.Line))
 }
 
 // RequestReader reads the lines of per_request.csv.
@@ -50,7 +54,7 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 	for i := range columns {
 		at := t.Column(columns[i].name)
 		if at < 0 {
-			return nil, fmt.Errorf("%s:1: column %s is missing", name, columns[i].name)
+			return nil, table.MissingColumn(columns[i].name).At(name + ":1")
 		}
 		in.columns[at] = &columns[i]
 	}
@@ -98,7 +102,7 @@ func (in *RequestReader) Next(r *Record) error {
 		if c.name == "bucket" {
 			r.Bucket = int32(slices.Index(in.buckets, r.BucketName))
 			if r.Bucket < 0 && r.BucketName != "" {
-				return in.cellError(i, c.name, r.BucketName, fmt.Sprintf("one of %q", in.buckets))
+				return in.cellError(i, c.name, r.BucketName, "a bucket of the run ("+usererr.Or(in.buckets)+")")
 			}
 		}
 	}
@@ -139,18 +143,18 @@ func parse(h *table.Header, cell string, field any) (want string) {
 		var ok bool
 		*v, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(cell)))
 		if !ok {
-			return "a status"
+			return "a status such as completed"
 		}
 	case *metrics.Match:
 		i := slices.Index(matchNames[:], table.Truth(cell))
 		if i < 0 {
-			return "true, false or nothing"
+			return "true, false or empty"
 		}
 		*v = metrics.Match(i)
 	case *Verdict:
 		i := slices.Index(verdictNames[:], table.Truth(cell))
 		if i < 0 {
-			return "true, false or nothing"
+			return "true, false or empty"
 		}
 		*v = Verdict(i)
 	}
@@ -164,7 +168,7 @@ func parseFloat(h *table.Header, cell string, v *float64) (want string) {
 	}
 	x, ok := h.Number(cell)
 	if !ok {
-		return "a finite number or nothing"
+		return "a finite number or empty"
 	}
 	*v = x
 	return ""
@@ -173,7 +177,7 @@ func parseFloat(h *table.Header, cell string, v *float64) (want string) {
 func parseInt(h *table.Header, cell string, v *int32) (want string) {
 	n, ok := h.Number(cell)
 	if !ok || n < 0 || n > math.MaxInt32 || n != math.Trunc(n) {
-		return "an integer from 0"
+		return "a whole number from 0 to 2,147,483,647"
 	}
 	*v = int32(n)
 	return ""

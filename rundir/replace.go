@@ -2,7 +2,6 @@ package rundir
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -156,7 +156,7 @@ func Replace(dir, from string) error {
 		err = link(dir, from)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the new run is in %s", err, from)
+		return usererr.Of(err).Remedy("Take the new run from %s.", from)
 	}
 	return errors.Join(empty(from), os.Remove(from))
 }

@@ -3,11 +3,11 @@ package rundir
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -23,13 +23,15 @@ func Open(dir string) (*Run, error) {
 	r := &Run{Dir: dir}
 	if err := readJSON(filepath.Join(dir, InfoFile), &r.Info); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
-			return nil, fmt.Errorf("%w: want the folder of a run", err)
+			return nil, usererr.New("%s is not the folder of a run", dir).
+				Because("%s does not exist", filepath.Join(dir, InfoFile)).Wrap(err).
+				Remedy("Name a folder that reprise simulate or reprise replay wrote with --out.")
 		}
 		return nil, err
 	}
 	if i := &r.Info; i.Schema != InfoSchema || i.Version != InfoVersion {
-		return nil, fmt.Errorf("%s: schema %q version %d: want %q version %d",
-			filepath.Join(dir, InfoFile), i.Schema, i.Version, InfoSchema, InfoVersion)
+		return nil, usererr.New("the file has the schema %q version %d, but this Reprise reads %q version %d",
+			i.Schema, i.Version, InfoSchema, InfoVersion).At(filepath.Join(dir, InfoFile))
 	}
 	return r, readJSON(filepath.Join(dir, SummaryFile), &r.Summary)
 }
@@ -41,7 +43,7 @@ func readJSON(path string, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(text, v); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return usererr.New("the file is damaged (%w)", err).At(path)
 	}
 	return nil
 }

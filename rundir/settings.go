@@ -3,6 +3,8 @@ package rundir
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -33,10 +35,15 @@ const minIntervalMs = 0.001
 func (s Settings) Validate() error {
 	var p setting.Problems
 	p.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64, "sample_interval_ms", s.SampleIntervalMs,
-		"a finite number, at least 0.001")
-	if s.Dir != nil {
-		p.Check(*s.Dir != "", "dir", `""`, "a path or null")
+		"a finite number of at least 0.001 ms")
+	if s.Dir != nil && *s.Dir == "" {
+		p.Add(invalid.Setting("dir", `""`, usererr.Invalid(usererr.This, "", "the path of a folder")))
 	}
-	p.Check(!s.Parquet || s.PerRequest || s.Samples, "parquet", true, "per_request or samples as well")
+
+	if s.Parquet && !s.PerRequest && !s.Samples {
+		message := usererr.Needs(usererr.This, "a table to write").
+			Remedy("Add %s or %s.", usererr.Sibling("per_request").To(true), usererr.Sibling("samples").To(true))
+		p.Add(invalid.Setting("parquet", true, message))
+	}
 	return p.Err()
 }

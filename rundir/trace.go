@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
@@ -71,15 +73,14 @@ func Digest(t trace.Trace) string {
 func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	r := t.Report()
 	if len(r.Classes) > trace.MaxClasses {
-		return nil, fmt.Errorf("the trace's field class (or policy_class, slo_class) has too many different values: want at most %d", trace.MaxClasses)
-	}
-	want := "a class of the trace, which has none: --class-column names the column of a request log that holds them"
-	if len(r.Classes) > 0 {
-		want = fmt.Sprintf("a class of the trace: %.40q", slices.Sorted(maps.Keys(r.Classes)))
+		return nil, usererr.New("the trace has more than %d classes", trace.MaxClasses).
+			Remedy("Use fewer different values in its field class, policy_class or slo_class.")
 	}
 	var p setting.Problems
 	for i, c := range sla.OwnTargets() {
-		p.Check(r.Classes[c.Name] > 0, fmt.Sprintf("sla.classes.%d.name", i), c.Name, want)
+		if r.Classes[c.Name] <= 0 {
+			p.Add(invalid.Setting(fmt.Sprintf("sla.classes.%d.name", i), c.Name, unknownClass(c.Name, r)))
+		}
 	}
 	if len(r.Classes) == 0 {
 		return nil, p.Err()
@@ -90,6 +91,20 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 		classes[""] = max(0, classes[""]-calls)
 	}
 	return classes, p.Err()
+}
+
+// unknownClass words an SLO for a class that no request has.
+func unknownClass(name string, r *trace.Report) *usererr.Error {
+	if len(r.Classes) == 0 {
+		return usererr.New("%s names the class %q, but the trace has no classes", usererr.This, name).
+			Remedy("Name the column of the request log that holds them with --class-column NAME, or remove the class.")
+	}
+
+	var classes []string
+	for _, class := range slices.Sorted(maps.Keys(r.Classes)) {
+		classes = append(classes, human.Printable(fmt.Sprintf("%.40s", class)))
+	}
+	return usererr.Unknown(usererr.This, "class", name, classes)
 }
 
 // notRequests are the reasons for leaving out a row that loses no request.
@@ -126,18 +141,17 @@ func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 			if note.Rows != nil {
 				weight = metrics.WeightOfShare(*note.Rows, max(r.Rows, r.Calls))
 			}
-			found.Join(readingFinding(r, note.Text).AtMost(weight))
+			found.Join(readingFinding(r, note).AtMost(weight))
 		}
 	}
 	return found
 }
 
 // readingFinding returns the finding that a reader's note becomes, with the name of the assumption that it states, if any.
-func readingFinding(r *trace.Report, note string) metrics.Finding {
-	var found metrics.Findings
-	found.Add("trace_reading", "%s", "Check how the trace was read: "+note+".")
-	if i := slices.IndexFunc(r.Assumptions, func(a trace.Assumption) bool { return a.Note == note }); i >= 0 {
-		found[0].Assumption = r.Assumptions[i].Name
+func readingFinding(r *trace.Report, note trace.Note) metrics.Finding {
+	finding := metrics.Finding{Code: "trace_reading", Text: "Check how the trace was read: " + note.Text + ".", Advice: note.Advice}
+	if i := slices.IndexFunc(r.Assumptions, func(a trace.Assumption) bool { return a.Note == note.Text }); i >= 0 {
+		finding.Assumption = r.Assumptions[i].Name
 	}
-	return found[0]
+	return finding
 }

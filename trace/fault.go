@@ -1,11 +1,13 @@
 package trace
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Fault describes an error in one row.
@@ -15,14 +17,34 @@ type Fault struct {
 	Field string // "" for the row as a whole
 	Value string // the value found
 	Want  string // the expected value
+
+	wording *usererr.Error // nil for an invalid value
 }
 
-func (f *Fault) Error() string {
-	field := f.Field
-	if field == "" {
-		field = "row"
+func (f *Fault) Error() string { return f.Message().Error() }
+
+// Worded returns the fault with another message than "FIELD must be WANT, but is VALUE", unless that is nil.
+// It serves the built-in readers.
+func (f *Fault) Worded(message *usererr.Error) *Fault {
+	worded := *f
+	worded.wording = message
+	return &worded
+}
+
+// Message returns the fault as a statement and its remedies.
+func (f *Fault) Message() *usererr.Error {
+	message := f.wording
+	switch {
+	case message != nil:
+	case f.Value == "" || f.Value == `""`:
+		message = usererr.Invalid(usererr.This, "", f.Want)
+	default:
+		message = usererr.Invalid(usererr.This, usererr.Words("%s", human.Printable(f.Value)), f.Want)
 	}
-	return fmt.Sprintf("%s:%d: %s: found %s, expected %s", f.File, f.Line, human.Printable(field), human.Printable(f.Value), f.Want)
+
+	// A field keeps its name, even if a front end has a flag of that name.
+	asInFile := func(field string) usererr.Name { return usererr.Name{Text: human.Printable(field)} }
+	return message.ForSetting(cmp.Or(f.Field, "the row")).Named(asInFile).At(fmt.Sprintf("%s:%d", f.File, f.Line))
 }
 
 // asFault converts err to a Fault, located at p unless it already has a location.
@@ -30,7 +52,7 @@ func asFault(err error, p Place) *Fault {
 	if f, ok := errors.AsType[*Fault](err); ok {
 		return f
 	}
-	return p.Fault("", err.Error(), "a task")
+	return p.Fault("", err.Error(), "a task").Worded(usererr.New("the row cannot be read: %w", err))
 }
 
 // maxFaults limits the bad rows listed in a Refusal.
@@ -42,21 +64,40 @@ type Refusal struct {
 	More   int // number of bad rows not listed
 }
 
-func (r *Refusal) Error() string {
-	var b strings.Builder
-	if n := len(r.Faults) + r.More; n == 1 {
-		b.WriteString("1 bad row:")
-	} else {
-		fmt.Fprintf(&b, "%d bad rows:", n)
+func (r *Refusal) Error() string { return r.Message().Error() }
+
+// Message returns the list of bad rows, and below it each of their remedies once. A single row has no heading.
+func (r *Refusal) Message() *usererr.Error {
+	if len(r.Faults) == 1 && r.More == 0 {
+		return r.Faults[0].Message()
 	}
+
+	var statements []*usererr.Error
 	for _, f := range r.Faults {
-		b.WriteString("\n  ")
-		b.WriteString(f.Error())
+		statements = append(statements, usererr.New("%s", f.Message().Statement()))
 	}
-	if r.More > 0 {
-		fmt.Fprintf(&b, "\n  and %d more", r.More)
+	heading := "the trace has " + human.Plural(len(r.Faults)+r.More, "bad row")
+	list := usererr.New("%s", usererr.List(heading, statements, r.More))
+
+	for _, f := range r.Faults {
+		list = withNewRemedies(list, f.Message())
 	}
-	return b.String()
+	return list
+}
+
+// withNewRemedies adds to a list those remedies of a row that it lacks.
+func withNewRemedies(list, row *usererr.Error) *usererr.Error {
+	rowAdvice := row.Advice()
+	for _, remedy := range row.Remedies() {
+		switch {
+		case slices.Contains(list.Remedies(), remedy):
+		case remedy == rowAdvice.Text:
+			list = list.Advise(rowAdvice.Key, "%s", remedy)
+		default:
+			list = list.Remedy("%s", remedy)
+		}
+	}
+	return list
 }
 
 // add records a bad row.

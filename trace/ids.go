@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
 // idSet detects duplicate node ids by their 64-bit hash. It stores nothing while all ids derive
@@ -32,11 +33,11 @@ func (s *idSet) unique(l *Label, places []position, t *Task) error {
 		at := placeOf(n, places)
 		id := token.Identity(n.ID)
 		if w, ok := s.seen[id]; ok {
-			want := fmt.Sprintf("a unique id: line %d has it too", w.line)
+			firstUse := fmt.Sprintf("line %d", w.line)
 			if int(w.file) != at.File.number {
-				want = fmt.Sprintf("a unique id: line %d of file %d has it too", w.line, w.file+1)
+				firstUse += fmt.Sprintf(" of file %d", w.file+1)
 			}
-			return at.Fault("id", strconv.Quote(n.ID), want)
+			return at.Fault("id", strconv.Quote(n.ID), "a unique id").Worded(jsonrow.RepeatedID(n.ID, firstUse))
 		}
 		s.seen[id] = location{int32(at.File.number), at.Line}
 	}

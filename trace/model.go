@@ -292,8 +292,8 @@ type Report struct {
 	// start at their recorded times.
 	Minor, OnArrivals []string
 	// Concerned holds, for the Notes that count them, the rows or calls that each is about.
-	Concerned map[string]int
-	noteCodes map[string]string // see [Note]
+	Concerned   map[string]int
+	notesByText map[string]Note // those with a code or advice
 	// Summary says in a few words how a request log was read. It is "" for other traces.
 	Summary string
 	// Filled says that the reader filled in or mended something, which Summary then names.

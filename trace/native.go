@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
@@ -20,12 +21,12 @@ const (
 
 // Descriptions of expected values for error messages.
 const (
-	wantName    = "text in quotes, not empty"
+	wantName    = "a name in quotes"
 	wantText    = "text in quotes"
-	wantMs      = "milliseconds, 0 or more"
-	wantCount   = "a whole number from 0 to 2147483647"
-	wantTokenID = "a token id, from 0 to 4294967295"
-	wantBlockID = "a block id, from 0 to 18446744073709551615"
+	wantMs      = "0 or more milliseconds"
+	wantCount   = "a whole number from 0 to 2,147,483,647"
+	wantTokenID = "a token id from 0 to 4,294,967,295"
+	wantBlockID = "a block id from 0 to 2^64 - 1"
 	wantInt32   = "a whole number of 32 bits"
 	wantBool    = "true or false"
 )
@@ -66,7 +67,7 @@ func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
 	h, rows := readHeader(&s)
 	at.File.seal = &seal.Check{Rows: rows}
 	if fault := s.Fault(); fault != nil {
-		return false, &Refusal{Faults: []*Fault{at.Fault(fault.Field, fault.Value, fault.Want)}}
+		return false, &Refusal{Faults: []*Fault{at.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
 	}
 	return true, f.add(at, &h)
 }
@@ -143,7 +144,7 @@ func readOrigin(s *jsonrow.Scanner) (o Origin) {
 
 // readEnum parses a string that must be one of known.
 func readEnum(s *jsonrow.Scanner, known ...string) string {
-	want := fmt.Sprintf("one of %q", known)
+	want := usererr.Or(known)
 	text := s.Text(want)
 	for _, k := range known {
 		if string(text) == k {

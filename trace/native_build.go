@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -100,7 +101,8 @@ func (r *nativeReader) find(rows []nativeRow, w *nativeRow, field, id string) (i
 		i, ok = 0, id == w.node.ID
 	}
 	if !ok {
-		return 0, w.at.Fault(field, id, "the id of a node of task "+w.task)
+		message := usererr.New("%s names %q, but no node of the task %q has that id", usererr.This, id, w.task)
+		return 0, w.at.Fault(field, id, "the id of a node of task "+w.task).Worded(message)
 	}
 	return i, nil
 }
@@ -153,7 +155,8 @@ func (r *nativeReader) cycle(rows []nativeRow, w *nativeRow, at int) error {
 		}
 		names = append(names, rows[row].node.ID)
 	}
-	return w.at.Fault("after", strings.Join(append(names, w.node.ID), " waits for "), "no dependency cycle")
+	chain := strings.Join(append(names, w.node.ID), " waits for ")
+	return w.at.Fault("after", chain, "no dependency cycle").Worded(jsonrow.Cycle(chain))
 }
 
 // release returns a task's arrival time: the earliest start of its root nodes.
@@ -173,7 +176,9 @@ func (r *nativeReader) start(w *nativeRow, n *Node, releaseMs float64) error {
 	case math.IsNaN(w.startMs):
 		return nil
 	case math.IsNaN(releaseMs):
-		return w.at.Fault("not_before_ms", fmt.Sprint(w.startMs), "not_before_ms on a root node of the task too")
+		message := usererr.New("not_before_ms is %v, but the task has no start time", w.startMs).
+			Remedy("Add not_before_ms to a root node of the task too, or remove it.")
+		return w.at.Fault("not_before_ms", fmt.Sprint(w.startMs), "not_before_ms on a root node of the task too").Worded(message)
 	}
 	n.NotBeforeMs = max(0, w.startMs-releaseMs)
 	return nil
@@ -201,7 +206,7 @@ func (r *nativeReader) link(w *nativeRow, t *Task, i int, slab *Slab) error {
 			continue
 		}
 		if from := &t.Nodes[e.From]; from.Kind != LLM || e.AtOutput > from.OutputTokens {
-			return w.at.Fault("after.at_output", fmt.Sprint(e.AtOutput), fmt.Sprintf("at most %d: the output of %s", from.OutputTokens, from.ID))
+			return w.at.Fault("after.at_output", fmt.Sprint(e.AtOutput), fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID))
 		}
 	}
 	if n.Kind != LLM {
@@ -211,7 +216,7 @@ func (r *nativeReader) link(w *nativeRow, t *Task, i int, slab *Slab) error {
 		return err
 	}
 	if d := n.Details; d != nil && d.ImageTokens > n.InputTokens {
-		return w.at.Fault("image_tokens", fmt.Sprint(d.ImageTokens), fmt.Sprintf("at most %d: they are part of the input", n.InputTokens))
+		return w.at.Fault("image_tokens", fmt.Sprint(d.ImageTokens), fmt.Sprintf("at most %d, the length of the input that includes them", n.InputTokens))
 	}
 	return nil
 }

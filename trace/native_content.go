@@ -1,9 +1,8 @@
 package trace
 
 import (
-	"fmt"
-
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
@@ -36,7 +35,7 @@ func (r *nativeReader) input(w *nativeRow, slab *Slab) {
 	}
 	switch {
 	case m.Has("tokens") && m.Has("hash_ids"):
-		s.Fail("hash_ids", "both tokens and hash_ids", "one of the two")
+		s.Refuse("hash_ids", "both tokens and hash_ids", "one of the two", idsBesideTokens())
 	case m.Has("hash_ids") && !m.Has("length"):
 		s.Missing("length", "the number of tokens that hash_ids stand for")
 	case m.Has("keep") && !m.Has("extends"):
@@ -61,7 +60,12 @@ func (r *nativeReader) output(w *nativeRow, slab *Slab) {
 		w.node.Details.Finish = slab.Text(s.Text(wantText))
 	}
 	if m.Has("hash_ids") && (len(w.output.ids) != 1 || m.Has("tokens")) {
-		s.Fail("hash_ids", human.Plural(len(w.output.ids), "id"), "one id for the whole output, and no tokens")
+		numIDs := human.Plural(len(w.output.ids), "id")
+		message := usererr.New("%s has %s, but needs one for the whole output", usererr.This, numIDs)
+		if m.Has("tokens") {
+			message = idsBesideTokens()
+		}
+		s.Refuse("hash_ids", numIDs, "one id for the whole output, and no tokens", message)
 	}
 	r.resolveLength(&w.output, &m, false)
 }
@@ -85,10 +89,11 @@ func (r *nativeReader) resolveLength(c *content, m *jsonrow.Members, optional bo
 	switch listed := len(c.tokens); {
 	case c.kind != Tokens:
 		if !optional && !m.Has("length") {
-			r.scan.Missing("length", "tokens or their number")
+			r.scan.Missing("length", "the number of tokens, unless tokens lists their ids")
 		}
 	case m.Has("length") && int(c.length) != listed:
-		r.scan.Fail("tokens", human.Plural(listed, "id"), fmt.Sprintf("%d: the length", c.length))
+		message := jsonrow.WrongLength(listed, "id", int(c.length), "as length says")
+		r.scan.Refuse("tokens", human.Plural(listed, "id"), human.Plural(c.length, "id"), message)
 	default:
 		c.length = int32(listed)
 	}
@@ -102,7 +107,8 @@ func (r *nativeReader) checkBlockCount(w *nativeRow) {
 	h := r.format.heads[w.at.File]
 	size := int64(h.BlockSize)
 	if size == 0 {
-		r.scan.Fail("hash_ids", human.Plural(len(w.input.ids), "id"), "none: the header has no block_size")
+		message := usererr.Needs(usererr.This, "a block_size in the header")
+		r.scan.Refuse("hash_ids", human.Plural(len(w.input.ids), "id"), "none without a block size", message)
 		return
 	}
 	blocks, which := (int64(w.input.length)+size-1)/size, "started"
@@ -110,7 +116,12 @@ func (r *nativeReader) checkBlockCount(w *nativeRow) {
 		blocks, which = int64(w.input.length)/size, "full"
 	}
 	if int64(len(w.input.ids)) != blocks {
-		r.scan.Fail("hash_ids", human.Plural(len(w.input.ids), "id"),
-			fmt.Sprintf("%d: one for each %s block of %d tokens in %d", blocks, which, size, w.input.length))
+		message := jsonrow.WrongBlockCount(len(w.input.ids), w.input.length, blocks, which, size)
+		r.scan.Refuse("hash_ids", human.Plural(len(w.input.ids), "id"), human.Plural(blocks, "id"), message)
 	}
+}
+
+// idsBesideTokens words content that is given in both ways.
+func idsBesideTokens() *usererr.Error {
+	return usererr.Conflict(usererr.This, "tokens").Remedy("Remove either hash_ids or tokens.")
 }

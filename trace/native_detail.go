@@ -24,7 +24,7 @@ func (r *nativeReader) detail(name string, d *Details, slab *Slab) {
 	case "attempt":
 		d.Attempt = s.Count(wantCount)
 	case "strict_priority":
-		d.StrictPriority = uint32(s.Int(0, math.MaxUint32, "a whole number from 0 to 4294967295"))
+		d.StrictPriority = uint32(s.Int(0, math.MaxUint32, "a whole number from 0 to 4,294,967,295"))
 	case "dp_rank":
 		d.DPRank = new(s.Count(wantCount))
 	case "images":
@@ -95,14 +95,14 @@ func (r *nativeReader) experts(slab *Slab) *Experts {
 // hole reads one range of positions.
 func (r *nativeReader) hole() (h [2]int32) {
 	s, n := &r.scan, 0
-	for s.OpenArray("[first, last+1]"); s.More(); n++ {
+	for s.OpenArray("a list of pairs [first, last+1]"); s.More(); n++ {
 		p := s.Count(wantCount)
 		if n < len(h) {
 			h[n] = p
 		}
 	}
 	if n != len(h) || h[0] >= h[1] {
-		s.Fail("", fmt.Sprintf("%d positions from %d", n, h[0]), "[first, last+1]")
+		s.Fail("", fmt.Sprintf("%d positions from %d", n, h[0]), "a list of pairs [first, last+1]")
 	}
 	return h
 }

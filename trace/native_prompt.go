@@ -46,9 +46,9 @@ func checkKeep(w *nativeRow, from *Node) error {
 	case from.Kind != LLM:
 		return w.at.Fault("input.extends", from.ID, "a node of kind llm")
 	case keep > there:
-		return w.at.Fault("input.keep", fmt.Sprint(keep), fmt.Sprintf("at most %d: the input and output of %s", there, from.ID))
+		return w.at.Fault("input.keep", fmt.Sprint(keep), fmt.Sprintf("at most %d, the input and output tokens of %s", there, from.ID))
 	case keep+own > math.MaxInt32:
-		return w.at.Fault("input", fmt.Sprintf("%d + %d tokens", keep, own), "at most 2147483647")
+		return w.at.Fault("input", fmt.Sprintf("%d + %d tokens", keep, own), "at most 2,147,483,647 tokens")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
@@ -42,11 +43,12 @@ func (r *nativeReader) Parse(line []byte, at Place, w *nativeRow, slab *Slab) er
 	}
 	r.scan.Close()
 	if w.node.NoPriority && m.Has("priority") {
-		r.scan.Fail("no_priority", "true", "false, or no field priority")
+		message := usererr.Conflict(usererr.This, "priority").Remedy("Remove either no_priority or priority.")
+		r.scan.Refuse("no_priority", "true", "false, or no field priority", message)
 	}
 	r.complete(&m, w, slab)
 	if f := r.scan.Fault(); f != nil {
-		return at.Fault(f.Field, f.Value, f.Want)
+		return at.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
 	}
 	return nil
 }
@@ -109,13 +111,13 @@ func (r *nativeReader) prefixed(name []byte, slab *Slab) string {
 
 // enum parses a string that must be one of known, and returns its index.
 func (r *nativeReader) enum(known []string) int {
-	text := r.scan.Text("one of the known words")
+	text := r.scan.Text("a word in quotes")
 	for i, k := range known {
 		if string(text) == k {
 			return i
 		}
 	}
-	r.scan.Fail("", jsonrow.Excerpt(text), fmt.Sprintf("one of %q", known))
+	r.scan.Fail("", jsonrow.Excerpt(text), usererr.Or(known))
 	return 0
 }
 
@@ -134,7 +136,7 @@ func (r *nativeReader) after(w *nativeRow, slab *Slab) {
 			case "trigger":
 				e.Trigger = Trigger(r.enum(triggerNames[:]))
 			case "at_output":
-				e.AtOutput = int32(s.Int(1, math.MaxInt32, "an output position, from 1"))
+				e.AtOutput = int32(s.Int(1, math.MaxInt32, "an output position of 1 or more"))
 			case "delay_ms":
 				e.DelayMs = s.Time(wantMs)
 			case "inferred":
@@ -145,7 +147,11 @@ func (r *nativeReader) after(w *nativeRow, slab *Slab) {
 			s.Missing("id", "the node to wait for")
 		}
 		if m.Has("at_output") != (e.Trigger == Output) {
-			s.Fail("at_output", fmt.Sprint(e.AtOutput), "at_output if and only if the trigger is output")
+			message := usererr.Needs("the trigger output", usererr.This)
+			if m.Has("at_output") {
+				message = usererr.New("%s is %d, but applies only if the trigger is output", usererr.This, e.AtOutput)
+			}
+			s.Refuse("at_output", fmt.Sprint(e.AtOutput), "at_output if and only if the trigger is output", message)
 		}
 		r.edges = append(r.edges, e)
 		r.sources = append(r.sources, source)
@@ -167,7 +173,8 @@ func (r *nativeReader) complete(m *jsonrow.Members, w *nativeRow, slab *Slab) {
 	only := func(kind string, names ...string) {
 		for _, name := range names {
 			if m.Has(name) {
-				s.Fail(name, "it on a node of kind "+w.node.Kind.String(), "it on a node of kind "+kind)
+				message := usererr.New("%s applies only to a node of kind %s, but the kind is %v", usererr.This, kind, w.node.Kind)
+				s.Refuse(name, "it on a node of kind "+w.node.Kind.String(), "it on a node of kind "+kind, message)
 			}
 		}
 	}
@@ -175,8 +182,8 @@ func (r *nativeReader) complete(m *jsonrow.Members, w *nativeRow, slab *Slab) {
 	need("kind", "llm, tool or think")
 	if w.node.Kind == LLM {
 		r.model(w, slab)
-		need("input", "the call's input")
-		need("output", "the call's output")
+		need("input", `an object such as {"length": 1000}`)
+		need("output", `an object such as {"length": 200}`)
 		only("tool or think", "duration_ms")
 	} else {
 		need("duration_ms", wantMs)

@@ -17,7 +17,7 @@ func (w *Writer) input(t *Task, n *Node) {
 	}
 	own := n.InputTokens - n.Keep
 	if n.Input != nil && n.Input.Len() != int(n.InputTokens) || own < 0 {
-		w.line.Refuse("input: %d tokens of content, %d kept, expected %d in all", n.Input.Len(), n.Keep, n.InputTokens)
+		w.line.Refuse("the input has %d tokens of content and keeps %d, but its length is %d", n.Input.Len(), n.Keep, n.InputTokens)
 		return
 	}
 	if own > 0 || n.Extends < 0 {
@@ -30,7 +30,7 @@ func (w *Writer) input(t *Task, n *Node) {
 func (w *Writer) newTokens(t *Task, n *Node, own int) {
 	pieces, err := piecesOf(n.Input, int(n.Keep))
 	if err != nil {
-		w.line.Refuse("input: %w", err)
+		w.line.Refuse("the input cannot be written, because %w", err)
 	}
 	blocks, hidden := token.Leaf{}, 0
 	switch k := len(pieces); {
@@ -40,7 +40,7 @@ func (w *Writer) newTokens(t *Task, n *Node, own int) {
 			blocks = pieces[0]
 		}
 		if k > 2 || k == 2 && blocks.BlockIDs == nil {
-			w.line.Refuse("input: tokens of different kinds")
+			w.line.Refuse("the input has tokens of different kinds")
 		}
 	case k == 1 && pieces[0].BlockIDs != nil:
 		blocks = pieces[0]
@@ -70,7 +70,7 @@ func (w *Writer) tokenIDs(pieces []token.Leaf) {
 		ids = slices.Concat(ids, p.Tokens)
 	}
 	if slices.ContainsFunc(pieces, func(p token.Leaf) bool { return p.Tokens == nil }) {
-		w.line.Refuse("input: tokens of different kinds or of another node")
+		w.line.Refuse("the input has tokens of different kinds or of another node")
 	}
 	jsonrow.List(&w.line, "tokens", ids)
 }
@@ -80,11 +80,11 @@ func (w *Writer) blocks(l *token.Leaf, hidden int, where string) {
 	h := &w.header
 	switch {
 	case l.BlockSize != h.BlockSize:
-		w.line.Refuse("hash_ids: blocks of %d tokens, expected %d as the header says", l.BlockSize, h.BlockSize)
+		w.line.Refuse("hash_ids stand for blocks of %d tokens, but the header says %d", l.BlockSize, h.BlockSize)
 	case h.IDsCover == CoverFull && (l.Length%l.BlockSize != 0 || hidden >= l.BlockSize):
-		w.line.Refuse("hash_ids: they cover %d tokens and not %d more, expected all full blocks", l.Length, hidden)
+		w.line.Refuse("hash_ids must cover all full blocks, but cover %d tokens and leave out %d", l.Length, hidden)
 	case h.IDsCover != CoverFull && hidden > 0:
-		w.line.Refuse("hash_ids: they do not cover the last %d tokens", hidden)
+		w.line.Refuse("hash_ids do not cover the last %d tokens", hidden)
 	}
 	jsonrow.List(&w.line, "hash_ids", w.scoped(l, where))
 }
@@ -98,11 +98,11 @@ func (w *Writer) scoped(l *token.Leaf, session string) []uint64 {
 		session = ""
 	case IDsSession:
 		if l.Scope == 0 {
-			w.line.Refuse("hash_ids: they are valid in more than one session, expected one as the header says")
+			w.line.Refuse("hash_ids are valid in more than one session, but the header limits them to one")
 		}
 	default:
 		if l.Scope != 0 {
-			w.line.Refuse("hash_ids: they are valid in one file or session, expected everywhere as the header says")
+			w.line.Refuse("hash_ids are valid in one file or session, but the header says that they are valid everywhere")
 		}
 		return l.BlockIDs
 	}
@@ -126,14 +126,14 @@ func (w *Writer) output(n *Node, finish string) {
 	}
 	switch {
 	case n.Output != nil && n.Output.Len() != int(n.OutputTokens):
-		w.line.Refuse("output: %d tokens of content, expected %d", n.Output.Len(), n.OutputTokens)
+		w.line.Refuse("the output has %d tokens of content, but its length is %d", n.Output.Len(), n.OutputTokens)
 	case l.Tokens != nil:
 		jsonrow.List(&w.line, "tokens", l.Tokens)
 	case len(l.BlockIDs) == 1 && l.Length == int(n.OutputTokens):
 		w.line.Int("length", int64(n.OutputTokens))
 		jsonrow.List(&w.line, "hash_ids", l.BlockIDs)
 	case l.BlockIDs != nil || n.Output != nil && l.Stream != Generated(n.ID, 0).Leaf().Stream:
-		w.line.Refuse("output: tokens of another node")
+		w.line.Refuse("the output has tokens of another node")
 	default:
 		w.line.Int("length", int64(n.OutputTokens))
 	}

@@ -112,7 +112,7 @@ func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if !ordered(n, int32(i)) {
-			return fmt.Errorf("node %s: refers to a node that does not come before it", n.ID)
+			return fmt.Errorf("node %s refers to a node that does not come before it", n.ID)
 		}
 		if fill != nil {
 			n = new(*n)
@@ -237,7 +237,7 @@ func (w *Writer) after(t *Task, n *Node) {
 func (w *Writer) start(t *Task, n *Node) {
 	switch untimed := math.IsNaN(t.ReleaseMs); {
 	case untimed && n.NotBeforeMs > 0:
-		w.line.Refuse("not_before_ms: the task has no release time")
+		w.line.Refuse("not_before_ms cannot be written, because the task has no release time")
 	case !untimed && (len(n.After) == 0 || n.NotBeforeMs > 0):
 		w.line.Time("not_before_ms", t.ReleaseMs+n.NotBeforeMs)
 	}

@@ -3,6 +3,8 @@ package trace
 import (
 	"maps"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
 )
 
 // Note is a remark of a reader, with what decides its weight. [Report].Notes holds the texts alone.
@@ -13,6 +15,8 @@ type Note struct {
 	// recorded times.
 	Minor, OnArrivals bool
 	Rows              *int // the rows or calls that it is about, if it counts them
+	// Advice is the part of Text that names a flag to set, with the flag's key.
+	Advice advice.Advice
 }
 
 // AddNote adds a note, unless the report has it. Its rows add up.
@@ -28,17 +32,23 @@ func (r *Report) AddNote(n Note) {
 	appendIf(true, &r.Notes)
 	appendIf(n.Minor, &r.Minor)
 	appendIf(n.OnArrivals, &r.OnArrivals)
-	if n.Code != "" {
-		codes := map[string]string{n.Text: n.Code} // copies of the report share the old map
-		maps.Copy(codes, r.noteCodes)
-		r.noteCodes = codes
+	if n.Code != "" || n.Advice.Text != "" {
+		notesByText := map[string]Note{n.Text: n} // copies of the report share the old map
+		maps.Copy(notesByText, r.notesByText)
+		r.notesByText = notesByText
 	}
 }
 
 // AllNotes returns the notes in their order, also those that were written to the report's fields directly.
 func (r *Report) AllNotes() (all []Note) {
 	for _, text := range r.Notes {
-		n := Note{Text: text, Code: r.noteCodes[text], Minor: slices.Contains(r.Minor, text), OnArrivals: slices.Contains(r.OnArrivals, text)}
+		n := Note{
+			Text:       text,
+			Code:       r.notesByText[text].Code,
+			Advice:     r.notesByText[text].Advice,
+			Minor:      slices.Contains(r.Minor, text),
+			OnArrivals: slices.Contains(r.OnArrivals, text),
+		}
 		if rows, isCounted := r.Concerned[text]; isCounted {
 			n.Rows = &rows
 		}

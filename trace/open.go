@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -163,9 +164,9 @@ func checkLengths(t *Task, places []position) error {
 	for i := range t.Nodes {
 		switch n := &t.Nodes[i]; {
 		case n.InputTokens > jsonrow.MaxTokens:
-			return placeOf(n, places).Fault("input tokens", fmt.Sprint(n.InputTokens), jsonrow.WantFewerTokens)
+			return tooManyTokens(placeOf(n, places), "input", n.InputTokens)
 		case n.OutputTokens > jsonrow.MaxTokens:
-			return placeOf(n, places).Fault("output tokens", fmt.Sprint(n.OutputTokens), jsonrow.WantFewerTokens)
+			return tooManyTokens(placeOf(n, places), "output", n.OutputTokens)
 		}
 	}
 	return nil
@@ -219,4 +220,10 @@ func (y *tally[R]) count(t *Task) {
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != LLM {
 		r.Independent = false
 	}
+}
+
+// tooManyTokens refuses the length of an input or an output.
+func tooManyTokens(at Place, part string, numTokens int32) *Fault {
+	message := usererr.Invalid("the "+part, numTokens, jsonrow.WantFewerTokens)
+	return at.Fault(part+" tokens", fmt.Sprint(numTokens), jsonrow.WantFewerTokens).Worded(message)
 }

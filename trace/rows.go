@@ -52,7 +52,7 @@ type Place struct {
 	Line int32 // 1-based
 }
 
-// Fault returns an error located at p.
+// Fault returns an error located at p. It reads "FIELD must be WANT, but is VALUE."
 func (p Place) Fault(field, value, want string) *Fault {
 	return &Fault{File: p.File.Name(), Line: p.Line, Field: field, Value: value, Want: want}
 }

@@ -58,7 +58,7 @@ func (d *Drafts) encoded() json.RawMessage {
 // readServer parses the header's "server" field.
 func readServer(s *jsonrow.Scanner) (server *Server) {
 	if raw := s.Raw(); json.Unmarshal(raw, &server) != nil {
-		s.Fail("", jsonrow.Excerpt(raw), "an object with engine, version, args, block_size, num_blocks, gpu, gpus, parallel")
+		s.Fail("", jsonrow.Excerpt(raw), "an object with engine, version, args, block_size, num_blocks, gpu, gpus and parallel")
 	}
 	return server
 }

@@ -2,10 +2,11 @@ package trace
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"math"
 	"strconv"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Slice skips offset tasks of src and yields the next n. Tasks stay whole and keep their times.
@@ -54,7 +55,7 @@ func (s *between) Next() (*Task, error) {
 		}
 		switch {
 		case math.IsNaN(t.ReleaseMs):
-			return nil, fmt.Errorf("task %s has no time, expected one to choose tasks by time", t.ID)
+			return nil, usererr.New("tasks cannot be chosen by time, because task %s has no time", t.ID)
 		case t.ReleaseMs >= s.to:
 			return nil, io.EOF
 		case t.ReleaseMs >= s.from:

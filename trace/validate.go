@@ -2,10 +2,10 @@ package trace
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"io"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 )
 
@@ -35,7 +35,7 @@ func (t *rowTrace[R]) validate() (*validation[R], error) {
 		return nil, err
 	}
 	if s.rows == 0 {
-		return nil, fmt.Errorf("%s: %w", t.names(), ErrNoRequests)
+		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.names())
 	}
 	if s.scattered { // the tasks built so far are fragments
 		return s, nil
@@ -44,7 +44,7 @@ func (t *rowTrace[R]) validate() (*validation[R], error) {
 		return nil, err
 	}
 	if s.report.Tasks == 0 {
-		return nil, fmt.Errorf("%s: %w: all %d rows were left out", t.names(), ErrNoRequests, s.rows)
+		return nil, usererr.New("the trace has %w", ErrNoRequests).Because("all %d rows were left out", s.rows).At(t.names())
 	}
 	return s, nil
 }

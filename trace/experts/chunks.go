@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Chunk holds the expert ids in one chunk of a streamed response.
@@ -18,7 +20,7 @@ type Chunk struct {
 // each chunk is placed by its Outputs instead. prompt is the prompt length, or negative if unknown.
 func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 	if len(chunks) == 0 {
-		return nil, errors.New("experts: the response has none")
+		return nil, errors.New("the response has no expert ids")
 	}
 	parts := make([]*Table, len(chunks))
 	ends := make([]int, len(chunks))
@@ -43,7 +45,7 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 	}
 	const maxIDs = 1 << 29
 	if rows > maxIDs/max(1, parts[0].rowLen()) {
-		return nil, fmt.Errorf("experts: %d positions, expected at most %d ids", rows, maxIDs)
+		return nil, fmt.Errorf("the experts of %d positions exceed the limit of %s ids", rows, human.Count(maxIDs))
 	}
 	all := NewTable(rows, parts[0].Layers, parts[0].TopK)
 	for i, part := range parts {

@@ -12,17 +12,17 @@ func DecodeFlat(text string, rows, topK int) (*Table, error) {
 	const width = 4
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("experts: %w", err)
+		return nil, fmt.Errorf("the expert ids cannot be decoded: %w", err)
 	}
 	count := len(data) / width
 	hasWholeIDs := len(data) > 0 && len(data)%width == 0
 	if rows <= 0 || topK < 0 || !hasWholeIDs || count%rows != 0 || count/rows%max(1, topK) != 0 {
-		return nil, fmt.Errorf("experts: %d bytes, expected %d positions with whole layers", len(data), rows)
+		return nil, fmt.Errorf("%d bytes of expert ids do not divide into %d positions with whole layers", len(data), rows)
 	}
 	t := &Table{Rows: rows, TopK: topK}
 	t.IDs, err = decodeIDs(data, "<i4")
 	if err != nil {
-		return nil, fmt.Errorf("experts: %w", err)
+		return nil, err
 	}
 	if topK == 0 {
 		t.TopK = inferTopK(t.IDs, rows)

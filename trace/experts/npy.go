@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 const (
@@ -39,16 +41,16 @@ func DecodeNPY(file []byte) (*Table, error) {
 	count := 1
 	for _, side := range shape {
 		if side > 0 && count > npyMaxDim/side {
-			return nil, fmt.Errorf("npy: shape %v, expected less than %d numbers", shape, npyMaxDim)
+			return nil, fmt.Errorf("the .npy array of shape %v exceeds the limit of %s numbers", shape, human.Count(npyMaxDim))
 		}
 		count *= side
 	}
 	if len(data) != count*width {
-		return nil, fmt.Errorf("npy: %d bytes of data, expected %d for shape %v", len(data), count*width, shape)
+		return nil, fmt.Errorf("the .npy array has %d bytes of data, but its shape %v needs %d", len(data), shape, count*width)
 	}
 	ids, err := decodeIDs(data, kind)
 	if err != nil {
-		return nil, fmt.Errorf("npy: %w", err)
+		return nil, err
 	}
 	return &Table{Rows: shape[0], Layers: shape[1], TopK: shape[2], IDs: ids}, nil
 }
@@ -60,7 +62,7 @@ func decodeIDs(data []byte, kind string) ([]uint16, error) {
 	for i := range ids {
 		switch v := decodeNumber(data[i*width:], kind); {
 		case v >= Hole:
-			return nil, fmt.Errorf("expert %d, expected less than %d", v, Hole)
+			return nil, idTooLarge(int64(v))
 		case v < 0:
 			ids[i] = Hole
 		default:
@@ -74,7 +76,7 @@ func decodeIDs(data []byte, kind string) ([]uint16, error) {
 func splitNPY(file []byte) (header, data []byte, err error) {
 	rest, ok := bytes.CutPrefix(file, []byte(npyMagic))
 	if !ok || len(rest) < 4 {
-		return nil, nil, fmt.Errorf("npy: %d bytes without the magic string of an .npy file", len(file))
+		return nil, nil, fmt.Errorf("the %d bytes do not begin with the magic string of an .npy file", len(file))
 	}
 	version, rest := rest[0], rest[2:]
 	size := uint64(binary.LittleEndian.Uint16(rest))
@@ -82,12 +84,12 @@ func splitNPY(file []byte) (header, data []byte, err error) {
 	case version == 1:
 		rest = rest[2:]
 	case version > 3 || version == 0 || len(rest) < 4:
-		return nil, nil, fmt.Errorf("npy: version %d, expected 1 to 3", version)
+		return nil, nil, fmt.Errorf("the .npy file has version %d, but only whole files of versions 1 to 3 are read", version)
 	default:
 		size, rest = uint64(binary.LittleEndian.Uint32(rest)), rest[4:]
 	}
 	if size > uint64(len(rest)) {
-		return nil, nil, fmt.Errorf("npy: a header of %d bytes in a file of %d", size, len(file))
+		return nil, nil, fmt.Errorf("the .npy file states a header of %d bytes, but has only %d in all", size, len(file))
 	}
 	return rest[:size], rest[size:], nil
 }
@@ -104,21 +106,21 @@ func parseNPY(header string) (kind string, shape []int, err error) {
 	switch kind {
 	case "|u1", "|i1", "<u2", "<i2", "<u4", "<i4":
 	default:
-		return "", nil, fmt.Errorf("npy: numbers of type %q, expected integers of 1, 2 or 4 bytes", kind)
+		return "", nil, fmt.Errorf("the .npy array has numbers of type %q, but needs integers of 1, 2 or 4 bytes", kind)
 	}
 	if order := find(npyOrder); order != "False" {
-		return "", nil, fmt.Errorf("npy: fortran_order %q, expected False", order)
+		return "", nil, fmt.Errorf("the .npy array has fortran_order %q, but needs False", order)
 	}
 	text := find(npyShape)
 	for side := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(text), ","), ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(side))
 		if err != nil || n < 0 || n > npyMaxDim {
-			return "", nil, fmt.Errorf("npy: shape (%s), expected three dimensions", text)
+			return "", nil, fmt.Errorf("the .npy array has the shape (%s), but needs three dimensions", text)
 		}
 		shape = append(shape, n)
 	}
 	if len(shape) != 3 {
-		return "", nil, fmt.Errorf("npy: shape (%s), expected three dimensions", text)
+		return "", nil, fmt.Errorf("the .npy array has the shape (%s), but needs three dimensions", text)
 	}
 	return kind, shape, nil
 }
@@ -181,4 +183,9 @@ func (t *Table) Choices() iter.Seq[[]uint16] {
 			}
 		}
 	}
+}
+
+// idTooLarge is the error for an expert that a [Table] cannot hold.
+func idTooLarge(id int64) error {
+	return fmt.Errorf("expert %d is beyond the largest possible id, %s", id, human.Count(Hole-1))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -99,11 +100,11 @@ func decompress(f *os.File) (*os.File, error) {
 func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
 	var length [8]byte
 	if _, err := r.ReadAt(length[:], 0); err != nil {
-		return nil, fmt.Errorf("%d bytes, expected a safetensors file", size)
+		return nil, usererr.New("the file has only %d bytes, too few for a safetensors file", size)
 	}
 	n := binary.LittleEndian.Uint64(length[:])
 	if n > maxHeader || int64(n) > size-8 {
-		return nil, fmt.Errorf("a header of %d bytes in a file of %d", n, size)
+		return nil, usererr.New("the safetensors file is damaged, because it states a header of %d bytes and has %d in all", n, size)
 	}
 	text := make([]byte, n)
 	if _, err := r.ReadAt(text, 8); err != nil {
@@ -111,7 +112,7 @@ func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
 	}
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(text, &members); err != nil {
-		return nil, fmt.Errorf("header: %w", err)
+		return nil, usererr.New("the safetensors header is damaged (%w)", err)
 	}
 	delete(members, metadata)
 	tables, base := map[string]stored{}, 8+int64(n)
@@ -132,20 +133,20 @@ func parseTensor(text []byte, room int64) (t tensor, err error) {
 	}
 	width, ok := widths[t.DType]
 	if !ok {
-		return t, fmt.Errorf("dtype %q, expected U8, U16 or U32", t.DType)
+		return t, usererr.Invalid("dtype", t.DType, "U8, U16 or U32")
 	}
 	if len(t.Shape) != 3 {
-		return t, fmt.Errorf("shape %v, expected [positions, layers, experts]", t.Shape)
+		return t, usererr.Invalid("shape", t.Shape, "[positions, layers, experts]")
 	}
 	size := width
 	for _, side := range t.Shape {
 		if side < 0 || side > 0 && size > room/int64(side) {
-			return t, fmt.Errorf("shape %v, expected at most the %d bytes of the file", t.Shape, room)
+			return t, usererr.New("the shape %v does not fit the %d bytes of the file", t.Shape, room)
 		}
 		size *= int64(side)
 	}
 	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > room || to-from != size {
-		return t, fmt.Errorf("data_offsets %v, expected %d bytes inside %d", t.Offsets, size, room)
+		return t, usererr.Invalid("data_offsets", t.Offsets, fmt.Sprintf("a range of %d bytes within the file's %d", size, room))
 	}
 	return t, nil
 }
@@ -163,11 +164,11 @@ func (f *File) Keys() []string { return slices.Sorted(maps.Keys(f.tables)) }
 func (f *File) Table(key string) (*Table, error) {
 	d, ok := f.tables[key]
 	if !ok {
-		return nil, fmt.Errorf("experts of %q: there are none", key)
+		return nil, usererr.New("the file of experts has no table %q", key)
 	}
 	data := make([]byte, d.Offsets[1]-d.Offsets[0])
 	if _, err := d.data.ReadAt(data, d.base+d.Offsets[0]); err != nil {
-		return nil, fmt.Errorf("%s: experts of %q: %w", d.path, key, err)
+		return nil, usererr.New("the experts of %q cannot be read: %w", key, err).At(d.path)
 	}
 	t := &Table{Rows: d.Shape[0], Layers: d.Shape[1], TopK: d.Shape[2]}
 	t.IDs = make([]uint16, t.Rows*t.rowLen())
@@ -175,7 +176,7 @@ func (f *File) Table(key string) (*Table, error) {
 	for i := range t.IDs {
 		v := decodeNumber(data[int64(i)*widths[d.DType]:], kind)
 		if v >= Hole {
-			return nil, fmt.Errorf("%s: experts of %q: expert %d, expected less than %d", d.path, key, v, Hole)
+			return nil, usererr.New("in the table %q, %w", key, idTooLarge(int64(v))).At(d.path)
 		}
 		t.IDs[i] = uint16(v)
 	}
@@ -191,7 +192,7 @@ func (f *File) Own(n *trace.Node) (*Table, error) {
 		return nil, fmt.Errorf("node %s: %w", n.ID, err)
 	}
 	if end := int(e.From) + t.Rows; end > Positions(n) {
-		return nil, fmt.Errorf("node %s: experts of positions %d to %d, expected %d positions", n.ID, e.From, end, Positions(n))
+		return nil, usererr.New("node %s has experts for positions %d to %d, but only %d positions", n.ID, e.From, end, Positions(n))
 	}
 	for _, h := range e.Holes {
 		for p := max(h[0], e.From); p < min(h[1], e.From+int32(t.Rows)); p++ {

@@ -86,7 +86,7 @@ func (t *Table) Fill(u *Table, at, upTo int) error {
 // sameShape checks that t and u have the same layer count and top-k.
 func (t *Table) sameShape(u *Table) error {
 	if t.Layers != u.Layers || t.TopK != u.TopK {
-		return fmt.Errorf("experts: %d layers × %d experts, expected %d × %d", u.Layers, u.TopK, t.Layers, t.TopK)
+		return fmt.Errorf("a table has %d layers × %d experts, but an earlier one has %d × %d", u.Layers, u.TopK, t.Layers, t.TopK)
 	}
 	return nil
 }

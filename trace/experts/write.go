@@ -81,7 +81,7 @@ func Create(path string) (*Writer, error) {
 // stored as 0; the trace records their positions.
 func (w *Writer) Add(key string, t *Table) error {
 	if _, ok := w.tensors[key]; ok || key == metadata {
-		return fmt.Errorf("experts: key %q is taken", key)
+		return fmt.Errorf("the key %q is taken in the file of experts", key)
 	}
 	if w.layers == nil {
 		w.layers = &Table{Layers: t.Layers, TopK: t.TopK}

@@ -22,10 +22,10 @@ const (
 )
 
 // withoutCopies leaves out each file of a folder that has the text of an earlier one, as a.csv.gz beside
-// a.csv may. It keeps those in paths, which the user named. The note is "" if there are no copies.
-func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, note string) {
+// a.csv may. It keeps those in paths, which the user named. The note is empty if there are no copies.
+func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, note trace.Note) {
 	if len(inputs) == len(paths) { // no folder with several files
-		return inputs, ""
+		return inputs, trace.Note{}
 	}
 	type start struct {
 		head       uint64
@@ -51,9 +51,10 @@ func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, 
 		kept = append(kept, in)
 	}
 	if example == "" {
-		return kept, ""
+		return kept, trace.Note{}
 	}
-	return kept, fmt.Sprintf("%s left out as a copy: %s (remove it; "+readBoth+")", human.Plural(len(inputs)-len(kept), "file"), example)
+	text := fmt.Sprintf("%s left out as a copy: %s (remove it; %s)", human.Plural(len(inputs)-len(kept), "file"), example, readBoth)
+	return kept, trace.Note{Text: text, Advice: readBoth}
 }
 
 // sameText reports whether two files can be read, and are equal once they are unpacked.
@@ -83,4 +84,4 @@ func textDigest(in *trace.Input) []byte {
 	return h.Sum(nil)
 }
 
-var readBoth = advice.Declare("trace.rows", "to read both, name the files and add --rows plain")
+var readBoth = advice.On("trace.rows", "to read both, name the files and add --rows plain")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -55,7 +56,8 @@ func expand(paths []string) (files, skipped []string, err error) {
 			case !e.IsDir() && traceName.MatchString(e.Name()):
 				files = append(files, file)
 			case e.IsDir() && versionedTables[e.Name()] != "":
-				return fmt.Errorf("%s: is %s, which may hold superseded files, expected plain files: export its rows as Parquet or CSV", filepath.Dir(file), versionedTables[e.Name()])
+				return usererr.New("%s is %s, which may hold superseded files", filepath.Dir(file), versionedTables[e.Name()]).
+					Remedy("Export its rows as Parquet or CSV.")
 			case e.IsDir() && isHidden(e.Name()):
 				skipped = append(skipped, file)
 				return fs.SkipDir
@@ -68,7 +70,8 @@ func expand(paths []string) (files, skipped []string, err error) {
 			return nil, nil, err
 		}
 		if len(files) == before {
-			return nil, nil, fmt.Errorf("%s: is a directory without .json, .jsonl, .traj, .csv or .parquet files%s, expected a trace", path, outside(skipped))
+			return nil, nil, usererr.New("the folder %s holds no trace%s", path, outside(skipped)).
+				Remedy("Name a trace file, or a folder with .json, .jsonl, .traj, .csv or .parquet files.")
 		}
 	}
 	return files, skipped, nil

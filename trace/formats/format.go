@@ -2,14 +2,12 @@ package formats
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readers/agentlog"
@@ -99,7 +97,7 @@ func Names() []string {
 // time. "-" is standard input, and a directory expands to the trace files in it.
 func Open(paths []string, o Options) (trace.Trace, error) {
 	if len(paths) == 0 {
-		return nil, errors.New("path: found nothing, expected a file")
+		return nil, usererr.Missing("trace file")
 	}
 	files, skipped, err := expand(paths)
 	if err != nil {
@@ -132,13 +130,13 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 	if err != nil {
 		return nil, err
 	}
-	var copies string
+	var copies trace.Note
 	if f.Name != agentlog.Claude && f.Name != agentlog.Codex { // these count a repeated call once
 		inputs, copies = withoutCopies(inputs, paths)
 	}
 	t, err := openAs(f, inputs, o)
-	if err == nil && copies != "" {
-		t.Report().Notes = append(t.Report().Notes, copies)
+	if err == nil && copies.Text != "" {
+		t.Report().AddNote(copies)
 	}
 	return t, err
 }
@@ -153,10 +151,10 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 		f, _ = named(sheet.JSONName)
 		o.milliseconds = true
 	}
-	var note string
+	var note trace.Note
 	defer func() {
-		if err == nil && note != "" {
-			t.Report().AddNote(trace.Note{Text: note})
+		if err == nil && note.Text != "" {
+			t.Report().AddNote(note)
 		}
 	}()
 	if f.Name == mooncake.Name {
@@ -188,7 +186,8 @@ func Create(format, path string, h trace.Header) (trace.Sink, error) {
 	case err != nil:
 		return nil, err
 	case f.Create == nil:
-		return nil, fmt.Errorf("format: %s can be read but not written", format)
+		return nil, usererr.New("the format %s can be read but not written", format).
+			Remedy("Choose another format, such as %s or %s.", trace.Native, mooncake.Name)
 	case path == "-":
 		return f.Write(os.Stdout, h)
 	}
@@ -199,7 +198,7 @@ func Create(format, path string, h trace.Header) (trace.Sink, error) {
 func named(name string) (*Format, error) {
 	i := slices.IndexFunc(all, func(f Format) bool { return f.Name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("format: found %q, expected one of %s", name, invalid.Among(name, Names(), "reprise catalog formats"))
+		return nil, usererr.Unknown("", "format", name, Names()).Remedy(listFormats)
 	}
 	return &all[i], nil
 }
@@ -222,13 +221,15 @@ func choose(inputs []*trace.Input, asked string) (*Format, error) {
 		case chosen != f:
 			both := common(chosen, f)
 			if both == nil {
-				return nil, fmt.Errorf("%s looks like %s and %s like %s, expected one format", first.Name(), chosen.Name, in.Name(), f.Name)
+				return nil, usererr.New("the files of a trace must have one format, but %s looks like %s and %s like %s",
+					first.Name(), chosen.Name, in.Name(), f.Name).
+					Remedy("Name files of one format, or merge them first with reprise trace mix.")
 			}
 			chosen = both
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("%s: %w", inputNames(inputs), trace.ErrNoRequests)
+		return nil, usererr.New("the trace has %w", trace.ErrNoRequests).At(inputNames(inputs))
 	}
 	return chosen, nil
 }

@@ -60,9 +60,9 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 // returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
 // dependent turns unless they have Unix times, and a log in any case if those are seconds.
 // Any single row can decide this, so a note says where the choice changes how the others are read.
-func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note string) {
+func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
 	if chosen(o.Format) != "" || chosen(o.Rows) != "" || ofLogs.check(sheet.JSONName, o) != nil {
-		return nil, ""
+		return nil, trace.Note{}
 	}
 	const earliestUnixS, latestUnixS = 1e9, 1e10
 	inSeconds := false
@@ -72,24 +72,26 @@ func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note string)
 		inSeconds = first >= earliestUnixS && first < latestUnixS
 		hasTurns := bytes.Contains(head, []byte(`"session_id"`)) && first < earliestUnixS
 		if !bytes.Contains(head, []byte(`"input_tokens"`)) || hasTurns {
-			return nil, ""
+			return nil, trace.Note{}
 		}
 		if isLog, _ := sheet.SniffLog(head); !isLog {
-			return nil, ""
+			return nil, trace.Note{}
 		}
 	}
 	o.milliseconds = !inSeconds
 	t, err := sheet.OpenWith(inputs, o.forLog())
 	if err != nil {
-		return nil, "the rows are read as Mooncake's, with times in ms and without their status, because they are no valid request log " + askWhy
+		const text = "the rows are read as Mooncake's, with times in ms and without their status, because they are no valid request log"
+		return nil, trace.Note{Text: text + askWhy.Text, Advice: askWhy}
 	}
 	hasFailed := func(l trace.LeftOut) bool { return l.Reason == tasks.FailedRequest || l.Reason == tasks.ClientError }
 	if r := t.Report(); !inSeconds && !r.Filled && !slices.ContainsFunc(r.LeftOut, hasFailed) {
-		return nil, ""
+		return nil, trace.Note{}
 	}
 	if !inSeconds && hasSessions(t) {
-		note = "some rows failed or have gaps, so all are read as a request log: the turns of a session start at their logged times, and do not wait for each other " +
-			confirmLog
+		const text = "some rows failed or have gaps, so all are read as a request log: " +
+			"the turns of a session start at their logged times, and do not wait for each other"
+		note = trace.Note{Text: text + confirmLog.Text, Advice: confirmLog}
 	}
 	return t, note
 }
@@ -116,6 +118,6 @@ func (o Options) namesLog(found *Format, err error) bool {
 }
 
 var (
-	askWhy     = advice.Declare("trace.format", "(--format json-log says why)")
-	confirmLog = advice.Declare("trace.format", "(--format json-log confirms this, and --format mooncake makes them wait)")
+	askWhy     = advice.On("trace.format", " (--format json-log says why)")
+	confirmLog = advice.On("trace.format", " (--format json-log confirms this, and --format mooncake makes them wait)")
 )

@@ -2,10 +2,10 @@ package formats
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readers/delta"
 	"github.com/reprise-sim/reprise/trace/mooncake"
@@ -26,7 +26,7 @@ func init() {
 }
 
 // deltaGuess tells the user that undeclared rows were read as deltas.
-var deltaGuess = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " + readWhole
+const deltaGuess = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf "
 
 // guessesPrompts reports whether the user chose neither the format nor the meaning of a turn.
 func (o Options) guessesPrompts() bool {
@@ -53,9 +53,10 @@ func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	f, _ := named(delta.Name)
 	t, err := f.Open(inputs, o)
 	if err != nil {
-		return nil, fmt.Errorf("%w\n  %s", err, deltaGuess)
+		return nil, usererr.Of(err).Advise(readWhole.Key,
+			"If the rows hold whole prompts, add --prompts whole. They were read as added tokens, because %v.", mooncake.ErrDeltas)
 	}
-	t.Report().Notes = append(t.Report().Notes, deltaGuess)
+	t.Report().AddNote(trace.Note{Text: deltaGuess + readWhole.Text, Advice: readWhole})
 	return t, nil
 }
 
@@ -65,4 +66,4 @@ func declaresMode(in *trace.Input) bool {
 	return signsOf(head).has("context_mode|message_mode")
 }
 
-var readWhole = advice.Declare("trace.prompts", "(--prompts whole overrides this)")
+var readWhole = advice.On("trace.prompts", "(--prompts whole overrides this)")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -25,20 +24,16 @@ func init() {
 
 // openNative rejects options that the file's header already defines.
 func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	const want = "nothing: the header of a native trace defines it"
-	var p setting.Problems
-	p.Check(o.BlockSize == 0, "block_size", o.BlockSize, want)
-	p.Check(o.IDs == "" || o.IDs == Auto, "ids", o.IDs, want)
-	p.Check(o.IDsCover == "" || o.IDsCover == Auto, "ids_cover", o.IDsCover, want)
-	if err := p.Err(); err != nil {
+	if err := reading.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
 		return nil, err
 	}
 	t, err := trace.OpenNative(inputs)
 	if err != nil {
 		return nil, err
 	}
-	r := t.Report()
-	r.Notes = append(r.Notes, unreadInNative(inputs)...)
+	for _, note := range unreadInNative(inputs) {
+		t.Report().AddNote(note)
+	}
 	return t, nil
 }
 
@@ -46,7 +41,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
 
 // unreadInNative returns the doubts about fields that another program added to the first rows.
-func unreadInNative(inputs []*trace.Input) []string {
+func unreadInNative(inputs []*trace.Input) []trace.Note {
 	unread := reading.Unread{Known: nativeFields, Sampled: true}
 	rows := 0
 	for _, in := range inputs {

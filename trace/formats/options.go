@@ -1,6 +1,8 @@
 package formats
 
 import (
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -47,20 +49,31 @@ func (o Options) forLog() sheet.Options {
 
 // check returns setting errors for the options that a format does not accept.
 func (takes option) check(format string, o Options) error {
-	want := "nothing: it does not apply to the format " + format
 	var p setting.Problems
-	p.Check(o.BlockSize == 0 || takes&blockSize != 0, "block_size", o.BlockSize, want)
-	p.Check(chosen(o.IDs) == "" || takes&idRules != 0, "ids", o.IDs, want)
-	p.Check(chosen(o.IDsCover) == "" || takes&idRules != 0, "ids_cover", o.IDsCover, want)
-	p.Check(chosen(o.Prompts) == "" || takes&prompts != 0, "prompts", o.Prompts, want)
-	p.Check(!o.Sessions || takes&sessions != 0, "sessions", o.Sessions, want)
-	p.Check(o.OutputTokens == 0 || takes&outputTokens != 0, "output_tokens", o.OutputTokens, want)
-	p.Check(o.TimeUnit == "" || takes&timeUnit != 0, "time_unit", o.TimeUnit, want)
-	p.Check(chosen(o.Sharing) == "" || takes&logRules != 0, "sharing", o.Sharing, want)
-	p.Check(o.SharedPrefix == 0 || takes&logRules != 0, "shared_prefix", o.SharedPrefix, want)
-	p.Check(o.OnlyModel == "" || takes&logRules != 0, "only_model", o.OnlyModel, want)
-	p.Check(o.ClassColumn == "" || takes&logRules != 0, "class_column", o.ClassColumn, want)
-	p.Check(o.Columns == sheet.Columns{} || takes&logRules != 0, "column", o.Columns, want+" (--format csv reads the rows as a request log)")
+	refuseUnless := func(needed option, isSet bool, field string, value any) {
+		if !isSet || takes&needed != 0 {
+			return
+		}
+
+		message := usererr.New("%s does not apply to the format %s", usererr.This, format).Remedy("Remove it.")
+		if field == "column" {
+			message = message.Advise("trace.format", "Or read the rows as a request log with --format csv.")
+		}
+		p.Add(invalid.Setting(field, value, message))
+	}
+
+	refuseUnless(blockSize, o.BlockSize != 0, "block_size", o.BlockSize)
+	refuseUnless(idRules, chosen(o.IDs) != "", "ids", o.IDs)
+	refuseUnless(idRules, chosen(o.IDsCover) != "", "ids_cover", o.IDsCover)
+	refuseUnless(prompts, chosen(o.Prompts) != "", "prompts", o.Prompts)
+	refuseUnless(sessions, o.Sessions, "sessions", o.Sessions)
+	refuseUnless(outputTokens, o.OutputTokens != 0, "output_tokens", o.OutputTokens)
+	refuseUnless(timeUnit, o.TimeUnit != "", "time_unit", o.TimeUnit)
+	refuseUnless(logRules, chosen(o.Sharing) != "", "sharing", o.Sharing)
+	refuseUnless(logRules, o.SharedPrefix != 0, "shared_prefix", o.SharedPrefix)
+	refuseUnless(logRules, o.OnlyModel != "", "only_model", o.OnlyModel)
+	refuseUnless(logRules, o.ClassColumn != "", "class_column", o.ClassColumn)
+	refuseUnless(logRules, o.Columns != sheet.Columns{}, "column", o.Columns)
 	return p.Err()
 }
 

@@ -1,15 +1,13 @@
 package formats
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/mooncake"
 	"github.com/reprise-sim/reprise/trace/sheet"
@@ -33,12 +31,7 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 	})
 	switch {
 	case len(alike) == 0:
-		message := in.Name() + ": " + diagnose(head, s)
-		remedy := strings.TrimSpace(sheet.Found(head))
-		if remedy == "" || !strings.Contains(message, remedy) {
-			return nil, errors.New(message)
-		}
-		return nil, &advice.Error{Message: message, Advice: advice.On("trace.column", "%s", remedy)}
+		return nil, diagnose(head, s).At(in.Name())
 	case len(alike) == 1:
 		return alike[0], nil
 	case len(inName) == 1:
@@ -48,7 +41,8 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 	for _, f := range alike {
 		names = append(names, f.Name)
 	}
-	return nil, fmt.Errorf("%s: looks like %s; say which (format)", in.Name(), strings.Join(names, " and like "))
+	return nil, usererr.New("the file fits the formats %s alike", usererr.And(names)).At(in.Name()).
+		Remedy("Say which it is, such as --format %s.", names[0])
 }
 
 // candidates returns the formats that match head and are not overridden by another match.
@@ -90,44 +84,75 @@ func candidates(head []byte, s *signs) (alike []*Format) {
 }
 
 // nonTraces lists files commonly mistaken for traces, each with a pattern for its first bytes.
-var nonTraces = []struct{ pattern, is string }{
-	{`^\{"start":\{"schema":"reprise\.journal"`, "the journal of a recorder, expected a trace: reprise record finish makes it"},
-	{`^\{"schema":"reprise\.calls"`, "the calls of a recording, expected its trace: the file of that name without .calls.jsonl"},
-	{`(?m)^\{"record_type":"state"`, "an early Codex log without token counts, expected a rollout with token_count events"},
-	{`^\{\s*"resource_?[sS]pans"`, "OpenTelemetry spans, expected a trace: reprise record otlp makes one"},
-	{`^\{\s*"\d+":\s*\{\s*"\w+":\s*"\{`, "ServeGen length distributions, expected a trace: give the -trace.csv beside it to reprise trace generate --servegen"},
-	{`^[^{\n]*\b(time_us|prompt_time|token_time)\b`, "a profile of measured kernel or forward-pass times, expected a trace of requests"},
-	{`^[^{\n]*\brunning\b.*\bwaiting\b`, "a time series of server metrics, expected a trace of requests"},
-	{`(?m)^=+ record \d+ =+`, "a pretty-printed session log with separator lines, expected a trace such as TraceLab's round_trace.jsonl"},
-	{`"engine_kwargs"\s*:`, "the settings of a measured run, expected a trace such as its requests.jsonl"},
-	{`"(calls|runs)"\s*:\s*\[(?s:.*)"first_token_ms"`, "the results of a run, expected a trace of requests"},
-	{`"load_summary"\s*:`, "inference-perf's summary, expected a trace: give it to reprise explain or fit, or simulate its mean lengths with --input and --output"},
-	{`"aiperf_version"\s*:`, "AIPerf's summary, expected its requests: profile_export.jsonl"},
-	{`^\{\s*"data":\s*\[\s*\{\s*"session_id":[^\[]*"payloads"`, "AIPerf's inputs.json, expected its input file or profile_export.jsonl"},
-	{`"total_input_tokens"\s*:|Serving Benchmark Result`, "a benchmark summary without its requests: run vllm bench serve with --save-detailed, or simulate its mean lengths with --input and --output"},
-	{`"custom_id"\s*:.*"response"\s*:`, "the output of an OpenAI batch, expected its input file"},
-	{`(?i)^"[^"\n]*[,;][^"\n]*(tokens|length)[^"\n]*"[;,]*\r?\n`, "a table with each row in one quoted cell, expected a cell for each column: split the text into columns and save it again"},
-	{`(?i)^[\w ]*\w(tokens|length) +[\w ]+\r?\n *\d`, "columns separated by spaces, expected commas, semicolons or tabs"},
-	{`^\{\s*"[^"]+":\s*\{\s*"0":`, `a data frame saved by columns, expected a request in each row: use to_json(orient="records")`},
-	{`^\{[^\[]*"(data|results|items|logs)":\s*\[\s*\{`, "a list inside a JSON object, expected the list alone: extract it, as with jq .data"},
+var nonTraces = []struct{ pattern, is, remedy string }{
+	{`^\{"start":\{"schema":"reprise\.journal"`, "the journal of a recorder",
+		"Make a trace of it with reprise record finish."},
+	{`^\{"schema":"reprise\.calls"`, "the calls of a recording",
+		"Name the recording's trace, which has the same name without .calls.jsonl."},
+	{`(?m)^\{"record_type":"state"`, "an early Codex log without token counts",
+		"Use a rollout that has token_count events."},
+	{`^\{\s*"resource_?[sS]pans"`, "OpenTelemetry spans",
+		"Make a trace of them with reprise record otlp."},
+	{`^\{\s*"\d+":\s*\{\s*"\w+":\s*"\{`, "ServeGen length distributions",
+		"Give the -trace.csv beside it to reprise trace generate --servegen."},
+	{`^[^{\n]*\b(time_us|prompt_time|token_time)\b`, "a profile of measured kernel or forward-pass times",
+		nameRequestLog},
+	{`^[^{\n]*\brunning\b.*\bwaiting\b`, "a time series of server metrics",
+		nameRequestLog},
+	{`(?m)^=+ record \d+ =+`, "a pretty-printed session log with separator lines",
+		"Name a trace, such as TraceLab's round_trace.jsonl."},
+	{`"engine_kwargs"\s*:`, "the settings of a measured run",
+		"Name the run's requests, such as its requests.jsonl."},
+	{`"(calls|runs)"\s*:\s*\[(?s:.*)"first_token_ms"`, "the results of a run",
+		nameRequestLog},
+	{`"load_summary"\s*:`, "inference-perf's summary",
+		"Give it to reprise explain or reprise fit, or simulate its mean lengths with --input and --output."},
+	{`"aiperf_version"\s*:`, "AIPerf's summary",
+		"Name the file with its requests, profile_export.jsonl."},
+	{`^\{\s*"data":\s*\[\s*\{\s*"session_id":[^\[]*"payloads"`, "AIPerf's inputs.json",
+		"Name the input file that AIPerf was given, or its profile_export.jsonl."},
+	{`"total_input_tokens"\s*:|Serving Benchmark Result`, "a benchmark summary without its requests",
+		"Run vllm bench serve with --save-detailed, or simulate its mean lengths with --input and --output."},
+	{`"custom_id"\s*:.*"response"\s*:`, "the output of an OpenAI batch",
+		"Name the batch's input file."},
+	{`(?i)^"[^"\n]*[,;][^"\n]*(tokens|length)[^"\n]*"[;,]*\r?\n`, "a table with each row in one quoted cell",
+		"Split the text into columns, and save it again."},
+	{`(?i)^[\w ]*\w(tokens|length) +[\w ]+\r?\n *\d`, "columns separated by spaces",
+		"Separate them by commas, semicolons or tabs."},
+	{`^\{\s*"[^"]+":\s*\{\s*"0":`, "a data frame saved by columns",
+		`Save it with a request in each row: to_json(orient="records")`},
+	{`^\{[^\[]*"(data|results|items|logs)":\s*\[\s*\{`, "a list inside a JSON object",
+		"Extract the list, as with jq .data, and name that file."},
 }
 
+// Remedies for a file that is no trace.
+const (
+	nameRequestLog = "Name a file that has a row for each request, with its input and output tokens."
+	listFormats    = "List the known formats: reprise catalog formats"
+)
+
 // diagnose explains why a file matches no format.
-func diagnose(head []byte, s *signs) string {
+func diagnose(head []byte, s *signs) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
-			return other.is
+			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).Remedy("%s", other.remedy)
 		}
 	}
-	remedy := strings.TrimPrefix(sheet.Found(head), "\n")
+
+	message := usererr.New("the file has no known format")
 	for _, f := range all {
 		if lacks := s.lacks(f.Needs); len(lacks) == 1 && len(f.Needs) > 1 && lacks[0] != f.Needs[0] {
 			field := strings.NewReplacer("|", " or ", ".", "").Replace(lacks[0])
-			return strings.TrimSpace(fmt.Sprintf("add %s if this is the format %s, which it resembles; it has no known format\n%s", field, f.Name, remedy))
+			message = message.Remedy("Add the field %s if this is the format %s, which it resembles.", field, f.Name)
+			break
 		}
 	}
-	if remedy == "" {
-		return "give a file in one of the formats that reprise catalog formats lists; this one has no known format"
+
+	if onColumns := strings.TrimSpace(sheet.Found(head)); onColumns != "" {
+		message = message.Advise("trace.column", "%s", strings.ReplaceAll(onColumns, "\n", "\n  "))
 	}
-	return remedy + "\nthe file has no known format; reprise catalog formats lists them"
+	if message.Remedies() == nil {
+		message = message.Remedy(nameRequestLog)
+	}
+	return message.Remedy(listFormats)
 }

@@ -1,10 +1,10 @@
 package formats
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readers/burstgpt"
@@ -58,7 +58,9 @@ func init() {
 		Looks: "rows of window, rate, CV, Gamma or Weibull, and two parameters",
 		Sniff: regexp.MustCompile(`^([\d.eE+-]+,){3}(Gamma|Weibull|)(,[\d.eE+-]+){2}(\s|$)`).Match,
 	}, func(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
-		return nil, fmt.Errorf("%s: ServeGen client statistics, expected a trace: reprise trace generate --servegen %[1]s draws one", inputs[0].Name())
+		name := inputs[0].Name()
+		return nil, usererr.New("the file holds ServeGen client statistics, and cannot be read as a trace").At(name).
+			Remedy("Draw a trace from them: reprise trace generate --servegen %s -o trace.jsonl", name)
 	})
 }
 

@@ -1,11 +1,10 @@
 package mooncake
 
 import (
-	"fmt"
 	"math"
 	"math/bits"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -85,28 +84,18 @@ func (s *sizeSearch) add(file *trace.Input, tokens, ids int64) {
 	s.files[i].add(tokens, ids)
 }
 
-// conflict names two files with different block sizes, if no size fits all rows, or returns "".
-func (s *sizeSearch) conflict() string {
-	if size, _ := s.all.best(); size > 0 {
-		return ""
+// withRemedy adds to err the options that fit all rows, or else two files with different block sizes.
+func (s *sizeSearch) withRemedy(err error) error {
+	if size, cover := s.all.best(); size > 0 {
+		return usererr.Of(err).Advise("trace.block_size", "Use --block-size %d --ids-cover %s, which fits all rows.", size, cover)
 	}
+
 	first, _ := s.files[0].best()
 	for _, other := range s.files[1:] {
 		if size, _ := other.best(); first > 0 && size > 0 && size != first {
-			return fmt.Sprintf("\n  %s has blocks of %d tokens and %s of %d: a trace has one block size (reprise trace mix merges such files)",
+			return usererr.Of(err).Remedy("Merge the files with reprise trace mix, because %s has blocks of %d tokens and %s of %d.",
 				s.files[0].file.Name(), first, other.file.Name(), size)
 		}
 	}
-	return ""
+	return err
 }
-
-// advice suggests options that fit all rows, or returns "".
-func (s *sizeSearch) advice() string {
-	const form = "\n  block size %d fits all rows if ids cover %s blocks: %s"
-	if size, cover := s.all.best(); size > 0 {
-		return fmt.Sprintf(form, size, cover, fmt.Sprintf(useBlockSize, fmt.Sprintf("%d --ids-cover %s", size, cover)))
-	}
-	return ""
-}
-
-var useBlockSize = advice.Declare("trace.block_size", "use --block-size %v (trace.block_size, trace.ids_cover)")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -43,7 +44,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	r.sort(rows)
 	first := &rows[r.order[0]]
 	if first.delayMs > 0 {
-		return first.at.Fault("delay", number(first.delayMs), "none on the first turn of a session")
+		return reading.DelayOnFirstTurn(first.at, first.delayMs)
 	}
 	t.ID, t.ReleaseMs = first.session, first.timeMs
 	if flatTask.MatchString(t.ID) {
@@ -95,7 +96,9 @@ func (r *reader) pause(w *row, lastMs float64) (ms float64, inferred bool, err e
 	case math.IsNaN(w.timeMs):
 		return 0, false, nil
 	case math.IsNaN(lastMs):
-		return 0, false, w.at.Fault("delay", "nothing", "a delay, or a timestamp on a turn before this one")
+		message := usererr.New("the turn has a timestamp, but no earlier turn of its session has one to measure the pause from").
+			Remedy("Give the turn a delay, or an earlier turn a timestamp.")
+		return 0, false, w.at.Fault("delay", "nothing", "a delay, or a timestamp on a turn before this one").Worded(message)
 	}
 	r.counts.inferred++
 	return w.timeMs - lastMs, true, nil
@@ -222,13 +225,16 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		}
 	}
 	if c.flat > 0 && c.alike != nil {
-		return c.alike.at.Fault("session_id", c.alike.session, "another name: this form is reserved for rows without a session")
+		message := usererr.New("session_id is %q, a form that is reserved for rows without a session", c.alike.session).
+			Remedy("Rename the session.")
+		return c.alike.at.Fault("session_id", c.alike.session, "another name").Worded(message)
 	}
 	h.Reading = trace.Reading{Unit: cmp.Or(f.asked.TimeUnit, "ms"), Origin: "0", Prompts: trace.PromptsWhole}
 	if small, unix := &c.clocks[0], &c.clocks[1]; unix.at.File != nil {
 		h.Reading.Origin = "1970"
 		if small.at.File != nil {
-			return small.at.Fault("timestamp", number(small.timeMs), fmt.Sprintf("Unix time in milliseconds as at %v: a trace cannot mix two clocks", unix.at))
+			unixTimes := fmt.Sprintf("Unix time in milliseconds as at %v", unix.at)
+			return reading.MixedClocks(small.at, "timestamp", number(small.timeMs), unixTimes)
 		}
 	}
 	if f.asked.TimeUnit == "" {
@@ -239,13 +245,16 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	case f.asked.Prompts == "auto" && f.blockSize == DefaultBlockSize && d.conclusive():
 		return ErrDeltas
 	case 2*d.unrelated > c.pauses:
-		note("%d of %d later turns share no prefix with the previous turn: "+readAdded, d.unrelated, c.pauses)
+		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s", d.unrelated, c.pauses, readAdded)
+		report.AddNote(trace.Note{Text: text, Advice: readAdded})
 	}
 	pick := reading.PickModel // which reads the rows as a request log
 	if c.withIDs > 0 || c.pauses > 0 {
 		pick = reading.SplitByModel
 	}
-	report.Notes = append(report.Notes, r.unread.Notes(Name, pick)...)
+	for _, doubt := range r.unread.Notes(Name, pick) {
+		report.AddNote(doubt)
+	}
 	reading.NoteNotRead(report, r.unread.Names())
 	if c.inferred > 0 {
 		note("%d of %d think times come from start times and include the service time of the turn before", c.inferred, c.pauses)
@@ -267,23 +276,22 @@ func questionUnit(r *trace.Report, withIDs bool) {
 	if !withIDs && r.LastMs != math.Trunc(r.LastMs) {
 		perSecond = 10
 	}
-	note, spanMs := "", r.LastMs-r.FirstMs
+	spanMs := r.LastMs - r.FirstMs
 	switch {
 	case trace.IsUnixMs(1000 * r.FirstMs):
-		note = fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms "+readSeconds, spanMs)
+		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s", spanMs, readSeconds)
+		r.AddNote(trace.Note{Text: text, Advice: readSeconds, OnArrivals: true})
 	case reading.Crowded(r, perSecond):
-		note = fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms "+stateUnit, r.Tasks-r.Untimed, spanMs)
-	default:
-		return
+		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s", r.Tasks-r.Untimed, spanMs, stateUnit)
+		r.AddNote(trace.Note{Text: text, Advice: stateUnit, OnArrivals: true})
 	}
-	r.AddNote(trace.Note{Text: note, OnArrivals: true})
 }
 
 // number formats a number for an error message.
 func number(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
 var (
-	readAdded   = advice.Declare("trace.prompts", "if rows hold only the new tokens, use --prompts added")
-	readSeconds = advice.Declare("trace.time_unit", "(--time-unit s reads seconds)")
-	stateUnit   = advice.Declare("trace.time_unit", "(--time-unit s or ms states the unit)")
+	readAdded   = advice.On("trace.prompts", "if rows hold only the new tokens, use --prompts added")
+	readSeconds = advice.On("trace.time_unit", "(--time-unit s reads seconds)")
+	stateUnit   = advice.On("trace.time_unit", "(--time-unit s or ms states the unit)")
 )

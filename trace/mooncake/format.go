@@ -3,16 +3,15 @@ package mooncake
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // Name is the format's name.
@@ -42,7 +41,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	f := &format{asked: o, blockSize: o.BlockSize, ids: o.IDs, cover: o.IDsCover, sheets: mooncaketable.Files{}}
 	f.unitMs = unitMs[o.TimeUnit]
 	if f.unitMs == 0 {
-		return nil, fmt.Errorf("time_unit: found %q, expected s, ms, us or ns", o.TimeUnit)
+		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
 	}
 	var declared mooncaketable.Declared
 	for _, in := range inputs {
@@ -55,7 +54,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		f.blockSize = DefaultBlockSize
 	}
 	if f.blockSize < 0 {
-		return nil, fmt.Errorf("block_size: found %d, expected a number of tokens above 0", o.BlockSize)
+		return nil, usererr.Invalid("block_size", o.BlockSize, "a number of tokens above 0")
 	}
 	if auto(o.IDs) {
 		f.ids = trace.IDsGlobal
@@ -71,7 +70,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	}
 	t, err := trace.OpenRows(inputs, f)
 	if err != nil && f.checker != nil && f.checker.sizes.misfits > 0 {
-		err = fmt.Errorf("%w%s", err, cmp.Or(f.checker.sizes.conflict(), f.checker.sizes.advice()))
+		err = f.checker.sizes.withRemedy(err)
 	}
 	return t, err
 }
@@ -88,12 +87,7 @@ func (f *format) peek(in *trace.Input, declared *mooncaketable.Declared) error {
 
 // checkUnused returns a setting error for each block id option, for a trace without ids.
 func (o *Options) checkUnused() error {
-	const want = "nothing: no row has hash_ids"
-	var p setting.Problems
-	p.Check(o.BlockSize == 0, "block_size", o.BlockSize, want)
-	p.Check(auto(o.IDs), "ids", o.IDs, want)
-	p.Check(auto(o.IDsCover), "ids_cover", o.IDsCover, want)
-	return p.Err()
+	return reading.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
 }
 
 func auto(word string) bool { return word == "" || word == "auto" }
@@ -102,7 +96,7 @@ func oneOf(key, value string, known ...string) error {
 	if slices.Contains(known, value) {
 		return nil
 	}
-	return fmt.Errorf("%s: found %q, expected auto, %s", key, value, strings.Join(known, ", "))
+	return usererr.Invalid(key, value, "auto, "+usererr.Or(known))
 }
 
 // format implements [trace.RowFormat] with resolved options.

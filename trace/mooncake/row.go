@@ -6,8 +6,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -36,13 +36,13 @@ type row struct {
 
 // Expected values, for error messages.
 const (
-	wantTime    = "milliseconds, 0 or more"
-	wantTokens  = "a whole number of tokens, from 0 to 2147483647"
-	wantBlockID = "a block id, from 0 to 18446744073709551615"
-	wantTokenID = "a token id, from 0 to 4294967295"
+	wantTime    = "0 or more milliseconds"
+	wantTokens  = "a whole number of tokens from 0 to 2,147,483,647"
+	wantBlockID = "a block id from 0 to 2^64 - 1"
+	wantTokenID = "a token id from 0 to 4,294,967,295"
 	wantText    = "text in quotes"
 	wantInt32   = "a whole number of 32 bits"
-	wantUint32  = "a whole number from 0 to 4294967295"
+	wantUint32  = "a whole number from 0 to 4,294,967,295"
 )
 
 // fields is a bit set that detects duplicate fields, aliases included.
@@ -135,7 +135,7 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) (e
 	w.converted = !math.IsNaN(w.delayMs) && convertedByReprise(line)
 	r.validate(seen, w)
 	if f := s.Fault(); f != nil {
-		return at.Fault(f.Field, f.Value, f.Want)
+		return at.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
 	}
 	return nil
 }
@@ -169,14 +169,16 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 	case classField:
 		w.class = slab.Text(s.Name(wantText))
 	case rankField:
-		w.rank = new(s.Count("a data-parallel rank, 0 or more"))
+		w.rank = new(s.Count("a data-parallel rank of 0 or more"))
 	case blockSizeField:
 		if size := s.Count(wantTokens); int(size) != r.format.blockSize {
-			s.Fail("", fmt.Sprint(size), fmt.Sprintf("%d: a trace has one block size%s", r.format.blockSize, blockSizeSources))
+			message := usererr.Invalid(usererr.This, size, fmt.Sprintf("%d, the block size of the trace", r.format.blockSize)).
+				Advise("trace.block_size", "Give all rows the same block_size, and remove a --block-size that differs from it.")
+			s.Refuse("", fmt.Sprint(size), message.Expectation(), message)
 		}
 	case coverField:
 		if cover := s.Text(wantText); string(cover) != r.format.cover {
-			s.Fail("", jsonrow.Excerpt(cover), r.format.cover+", from --ids-cover or the first row")
+			s.Fail("", jsonrow.Excerpt(cover), r.format.cover+", as --ids-cover or the first row says")
 		}
 	}
 }
@@ -190,7 +192,7 @@ func (r *reader) time() float64 {
 	text := r.scan.Raw()
 	v, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || !(v >= 0 && v*unitMs <= trace.MaxMs) {
-		r.scan.Fail("", jsonrow.Excerpt(text), "a time in "+r.format.asked.TimeUnit+", 0 or more")
+		r.scan.Fail("", jsonrow.Excerpt(text), "a time of 0 "+r.format.asked.TimeUnit+" or more")
 	}
 	return jsonrow.Micros(v * unitMs)
 }
@@ -200,13 +202,16 @@ func (r *reader) skipUnknown(name string, w *row) {
 	s := &r.scan
 	switch value := s.Raw(); name {
 	case "chat_id", "parent_chat_id":
-		s.Fail("", jsonrow.Excerpt(value), "no such field: this is a Qwen-Bailian trace"+reading.GiveFormat("bailian"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", reading.OfOtherFormat("bailian"))
 	case "wait_for", "dependencies":
-		s.Fail("", jsonrow.Excerpt(value), "no such field: this trace has dependencies"+reading.GiveFormat("agentic-mooncake"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", reading.OfOtherFormat("agentic-mooncake"))
 	case "context_mode", "message_mode":
 		w.whole = true
 		if !bytes.HasPrefix(value, []byte(`"message_array`)) && string(value) != `"history"` {
-			s.Fail("", jsonrow.Excerpt(value), "a mode with whole prompts"+readAsDelta)
+			mode := jsonrow.Excerpt(value)
+			message := usererr.Invalid(usererr.This, usererr.Words("%s", mode), "a mode with whole prompts").
+				Advise("trace.format", "If each turn adds to a prompt, read the file with --format mooncake-delta.")
+			s.Refuse("", mode, message.Expectation(), message)
 		}
 	case "num_images", "images":
 		w.images = r.countOrUnread(name, value)
@@ -234,16 +239,17 @@ func (r *reader) validate(seen fields, w *row) {
 		s.Missing("output_length", wantTokens)
 	}
 	if seen&outputIDsField != 0 && len(w.outputIDs) != int(w.output) {
-		s.Fail("output_token_ids", human.Plural(len(w.outputIDs), "id"), fmt.Sprintf("%d: the output_length", w.output))
+		message := jsonrow.WrongLength(len(w.outputIDs), "id", int(w.output), "as output_length says")
+		s.Refuse("output_token_ids", human.Plural(len(w.outputIDs), "id"), human.Plural(w.output, "id"), message)
 	}
 	if seen&inputField == 0 {
 		if len(w.ids) == 0 {
-			s.Missing("input_length", wantTokens+", or hash_ids")
+			s.Missing("input_length", wantTokens+", unless the row has hash_ids")
 			return
 		}
 		tokens := int64(len(w.ids)) * int64(r.format.blockSize)
 		if tokens > math.MaxInt32 {
-			s.Fail("hash_ids", human.Plural(len(w.ids), "id"), "a prompt of at most 2147483647 tokens")
+			s.Fail("hash_ids", human.Plural(len(w.ids), "id"), "short enough for a prompt of at most 2,147,483,647 tokens")
 			return
 		}
 		w.input = int32(tokens)
@@ -270,8 +276,8 @@ func (r *reader) checkBlockCount(w *row) {
 	r.sizes.add(w.at.File, int64(w.input), int64(len(w.ids)))
 	if int64(len(w.ids)) != blocks {
 		r.sizes.misfits++
-		r.scan.Fail("hash_ids", human.Plural(len(w.ids), "id"),
-			fmt.Sprintf("%d: one for each %s block of %d tokens in %d", blocks, which, size, w.input))
+		message := jsonrow.WrongBlockCount(len(w.ids), w.input, blocks, which, size)
+		r.scan.Refuse("hash_ids", human.Plural(len(w.ids), "id"), human.Plural(blocks, "id"), message)
 	}
 }
 
@@ -294,8 +300,3 @@ type reader struct {
 	deltas deltaEvidence
 	sizes  sizeSearch
 }
-
-var (
-	readAsDelta      = advice.Declare("trace.format", " (for turns that add to a prompt: --format mooncake-delta)")
-	blockSizeSources = advice.Declare("trace.block_size", ", from --block-size or its first row")
-)

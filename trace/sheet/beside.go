@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -17,7 +19,9 @@ import (
 func WithTimes(t trace.Trace, inputs []*trace.Input, o Options) (trace.Trace, error) {
 	named := o.Columns != Columns{}
 	if named && !t.Report().Independent {
-		return nil, &setting.Error{Field: "column", Value: o.Columns, Want: "nothing: the measured times of Mooncake's sessions are not read"}
+		message := usererr.New("%s does not apply", usererr.This).
+			Because("the measured times of Mooncake's sessions are not read").Remedy("Remove it.")
+		return nil, invalid.Setting("column", o.Columns, message)
 	}
 	if !t.Report().Independent || !named && !slices.ContainsFunc(inputs, o.findsTimesIn) {
 		return t, nil
@@ -31,7 +35,8 @@ func WithTimes(t trace.Trace, inputs []*trace.Input, o Options) (trace.Trace, er
 		if named {
 			return nil, err
 		}
-		addNote(t.Report(), &t.Report().Minor, "the measured times are not read: "+err.Error())
+		reason := strings.TrimSuffix(usererr.Of(err).OneLine(), ".")
+		addNote(t.Report(), &t.Report().Minor, "the measured times are not read: "+reason)
 		return t, nil
 	}
 	timed.Open = func() (trace.Source, error) {

@@ -222,7 +222,9 @@ func (c *census) describe(report *trace.Report) {
 		addNote(report, nil, "the cache status "+c.oddCacheStatus+" is not known, so its rows count as load: remove them if the gateway answered them itself")
 	}
 	if c.fromTotal > 0 {
-		report.NoteOnRows(c.fromTotal, fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning "+keepCounts, human.Plural(c.fromTotal, "row")))
+		text := fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning %s",
+			human.Plural(c.fromTotal, "row"), keepCounts)
+		report.AddNote(trace.Note{Text: text, Rows: new(c.fromTotal), Advice: keepCounts})
 	}
 	if c.moreOutput > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("reasoning tokens are added to the output in %s, as the provider counts them separately", human.Plural(c.moreOutput, "row")))

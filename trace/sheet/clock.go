@@ -97,7 +97,7 @@ func (k clock) String() string {
 }
 
 // wantTime describes a valid arrival, for error messages.
-const wantTime = "seconds, 0 or more (ms in a column whose name ends in ms), or a time like 2024-03-01 23:59:59.9"
+const wantTime = "0 or more seconds (ms if the column's name ends in ms) or a time like 2024-03-01 23:59:59.9"
 
 // maxOffsetMs is ten years. A larger number without a unit is not in seconds.
 const maxOffsetMs = 3.2e11

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
@@ -321,15 +322,21 @@ func Sniff(head []byte) bool {
 // check refuses a header that lacks token counts or is ambiguous.
 func (c *columns) check(at trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 && !c.options.besideBlockIDs {
-		return at.Fault("hash_ids", "block ids", "none: this is a Mooncake trace"+reading.GiveFormat("mooncake"))
+		return at.Fault("hash_ids", "block ids", "no such column").Worded(reading.OfOtherFormat("mooncake"))
 	}
 	for r := range roles {
 		switch fits := c.fits[r]; {
 		case len(fits) == 0 && r != arrival:
-			return fmt.Errorf("say which column is which: %s\n%w", c.propose(head), at.Fault("", c.list(), "a column "+wanted[r]))
+			message := usererr.New("no column is known to hold the %s tokens", roleWords[r]).
+				Remedy("Say which column is which: %s", c.propose(head)).
+				Remedy("Or add a column named %s.", wanted[r]).
+				Remedy("The file has the columns %s.", c.list())
+			return at.Fault("", c.list(), "a column "+wanted[r]).Worded(message)
 		case len(fits) < 2 || c.exporter != general || c.rank(r, fits[0]) < 0 || c.origins[fits[0]] != c.origins[fits[1]]:
 		case c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):
-			return fmt.Errorf("choose a column, as with %s\n%w", flagFor(roleWords[r], c.Names[fits[0]]), at.Fault("", c.list(), "one column "+wanted[r]))
+			message := usererr.New("the columns %q and %q both look like the request's %s", c.Names[fits[0]], c.Names[fits[1]], roleWords[r]).
+				Remedy("Choose one, as with %s, or remove the other.", flagFor(roleWords[r], c.Names[fits[0]]))
+			return at.Fault("", c.list(), "one column "+wanted[r]).Worded(message)
 		}
 	}
 	return nil

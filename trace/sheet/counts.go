@@ -221,7 +221,7 @@ func (r *reader) checkLengths(f *file, w *row) error {
 	case w.input == 0 && w.output == 0:
 		return trace.LeaveOut("no input tokens")
 	case w.input == 0:
-		return w.at.Fault(f.name(input), "0", "the tokens of a prompt that was answered")
+		return w.at.Fault(f.name(input), "0", "at least 1 in a row with output tokens")
 	case w.output == 0:
 		return trace.LeaveOut("no output tokens")
 	}
@@ -275,9 +275,9 @@ func (r *reader) tokens(f *file, column int, at trace.Place) (int32, error) {
 	if ok && n >= 0 && n <= math.MaxInt32 {
 		return int32(n), nil
 	}
-	want := "a whole number of tokens, from 0 to 2147483647"
+	want := "a whole number of tokens from 0 to 2,147,483,647"
 	if mark := strings.LastIndexAny(text, ".,"); mark > 0 && mark == len(text)-4 {
-		want += ", without a thousands separator"
+		want = "a whole number of tokens without a thousands separator, from 0 to 2147483647"
 	}
 	return 0, at.Fault(human.Printable(f.Names[column]), quote(text), want)
 }

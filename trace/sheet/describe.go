@@ -8,7 +8,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -17,7 +18,13 @@ import (
 func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 	f := r.format
 	if n := len(report.Classes); f.options.ClassColumn != "" && report.Calls > 0 && (n == 0 || n > trace.MaxClasses) {
-		return &setting.Error{Field: "class_column", Value: f.options.ClassColumn, Want: fmt.Sprintf("a column with 1 to %d different values", trace.MaxClasses)}
+		values := "no values"
+		if n > 0 {
+			values = "too many different values"
+		}
+		message := usererr.New("%s names the column %q, which has %s", usererr.This, f.options.ClassColumn, values).
+			Remedy("Choose a column with 1 to %d different values.", trace.MaxClasses)
+		return invalid.Setting("class_column", f.options.ClassColumn, message)
 	}
 	if r.earliest < f.origin { // shifting all dates keeps their order
 		f.origin = r.earliest
@@ -71,7 +78,8 @@ func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
 		addNote(report, &report.Minor, "read as an export of "+one.exporter.name)
 	}
 	if one.oneSession {
-		addNote(report, nil, "all rows have one session but many traces, so that session is not treated as a conversation "+readOneSession)
+		const text = "all rows have one session but many traces, so that session is not treated as a conversation "
+		report.AddNote(trace.Note{Text: text + readOneSession.Text, Advice: readOneSession})
 	}
 	one.noteChoices(report)
 	documented := f.options.Seconds && one.stated == nil && one.clock.unit == seconds
@@ -109,12 +117,14 @@ func (f *file) noteGuesses(r *trace.Report, chosen bool) {
 		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))
 		switch {
 		case f.stated != nil && reading.Crowded(r, reading.TooFast):
-			addNote(r, &r.OnArrivals, fmt.Sprintf("%s is %s for %d requests "+correctUnit, f.name(arrival), spans, r.Tasks))
+			text := fmt.Sprintf("%s is %s for %d requests %s", f.name(arrival), spans, r.Tasks, correctUnit)
+			r.AddNote(trace.Note{Text: text, Advice: correctUnit, OnArrivals: true})
 		case f.stated != nil:
 		case f.clock.unix || f.clock.unit == seconds && plausibleSeconds(r): // the size of Unix times leaves one unit
 			addNote(r, &r.Minor, f.name(arrival)+" has no unit: "+spans)
 		default:
-			addNote(r, &r.OnArrivals, f.name(arrival)+" has no unit: "+spans+" "+stateUnit)
+			text := fmt.Sprintf("%s has no unit: %s %s", f.name(arrival), spans, stateUnit)
+			r.AddNote(trace.Note{Text: text, Advice: stateUnit, OnArrivals: true})
 		}
 	}
 	if f.ambiguous != "" {
@@ -148,17 +158,16 @@ func (f *format) reading() trace.Reading {
 
 // The advice in notes.
 var (
-	keepCounts      = advice.Declare("trace.rows", "(--rows plain keeps the counts)")
-	readOneSession  = advice.Declare("trace.sharing", "(--sharing sessions reads it as one)")
-	correctUnit     = advice.Declare("trace.time_unit", "(--time-unit states its unit)")
-	stateUnit       = advice.Declare("trace.time_unit", "(--time-unit states it)")
-	nameDurations   = advice.Declare("trace.column.latency", "name their durations with --column latency=FIELD")
-	keepTimes       = advice.Declare("trace.rows", "(--rows logged keeps the times)")
-	confirmParts    = advice.Declare("trace.column.total", "(--column total=none confirms this)")
-	confirmSessions = advice.Declare("trace.sharing", "(--sharing sessions confirms this)")
-	useSessions     = advice.Declare("trace.sharing", "if the server did not cache or report them, use --sharing sessions")
-	nameColumns     = advice.Declare("trace.column", "(--column names the columns to read, such as input=FIELD)")
-	useColumns      = advice.Declare("trace.column", "(use %v, or none in place of a name)")
-	startCold       = advice.Declare("trace.rows", "(--rows logged turns this off)")
-	confirmCalls    = advice.Declare("trace.column.parent", "(--column parent=none confirms them)")
+	keepCounts      = advice.On("trace.rows", "(--rows plain keeps the counts)")
+	readOneSession  = advice.On("trace.sharing", "(--sharing sessions reads it as one)")
+	correctUnit     = advice.On("trace.time_unit", "(--time-unit states its unit)")
+	stateUnit       = advice.On("trace.time_unit", "(--time-unit states it)")
+	nameDurations   = advice.On("trace.column.latency", "name their durations with --column latency=FIELD")
+	keepTimes       = advice.On("trace.rows", "(--rows logged keeps the times)")
+	confirmParts    = advice.On("trace.column.total", "(--column total=none confirms this)")
+	confirmSessions = advice.On("trace.sharing", "(--sharing sessions confirms this)")
+	useSessions     = advice.On("trace.sharing", "if the server did not cache or report them, use --sharing sessions")
+	nameColumns     = advice.On("trace.column", "(--column names the columns to read, such as input=FIELD)")
+	startCold       = advice.On("trace.rows", "(--rows logged turns this off)")
+	confirmCalls    = advice.On("trace.column.parent", "(--column parent=none confirms them)")
 )

@@ -168,8 +168,10 @@ func (f *file) noteEnds(report *trace.Report) {
 	case m != nil && m.fromEnds && m.mayStampEnds:
 		addNote(report, &report.OnArrivals, fmt.Sprintf("the measured times suggest that %s holds the ends of the requests%s: rename the column to start_time if it holds starts", f.name(arrival), subtracted))
 	case m != nil && m.fromEnds:
-		addNote(report, &report.Minor, fmt.Sprintf("%s holds the ends of the requests%s %s", f.name(arrival), subtracted, keepTimes))
+		text := fmt.Sprintf("%s holds the ends of the requests%s %s", f.name(arrival), subtracted, keepTimes)
+		report.AddNote(trace.Note{Text: text, Advice: keepTimes, Minor: true})
 	case f.has(arrival) && f.options.guesses() && namesEnd(f.Keys[f.at(arrival)]):
-		addNote(report, &report.OnArrivals, f.name(arrival)+" holds the ends of the requests, whose bursts differ from those of the arrivals: "+nameDurations)
+		text := f.name(arrival) + " holds the ends of the requests, whose bursts differ from those of the arrivals: "
+		report.AddNote(trace.Note{Text: text + nameDurations.Text, Advice: nameDurations, OnArrivals: true})
 	}
 }

@@ -67,7 +67,7 @@ func (c *columns) split(row []byte, p *splitter) ([]string, *table.Mismatch) {
 	c.object(s, c.root, false, p)
 	s.Close()
 	if f := s.Fault(); f != nil {
-		return nil, &table.Mismatch{Found: f.Value, Want: f.Want}
+		return nil, &table.Mismatch{Found: f.Value, Want: f.Want, Message: f.Wording()}
 	}
 	return p.cells, nil
 }

@@ -138,7 +138,7 @@ func (f *format) fill(rows trace.Trace) (trace.Trace, error) {
 	return t, nil
 }
 
-var wholeMinutes = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " + keepTimes
+var wholeMinutes = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " + keepTimes.Text
 
 // summarize adds a guess to the few words on how the log was read.
 func summarize(report *trace.Report, guess string) {
@@ -151,10 +151,11 @@ func (g *filling) describeRows(report *trace.Report) {
 	switch g.widthMs {
 	case secondMs:
 		summarize(report, "arrivals spread over their whole seconds")
-		addNote(report, &report.Minor, "the times are whole seconds, so the arrivals of each are spread over it at random "+keepTimes)
+		const text = "the times are whole seconds, so the arrivals of each are spread over it at random "
+		report.AddNote(trace.Note{Text: text + keepTimes.Text, Advice: keepTimes, Minor: true})
 	case minuteMs:
 		summarize(report, "arrivals spread over their whole minutes")
-		addNote(report, &report.OnArrivals, wholeMinutes)
+		report.AddNote(trace.Note{Text: wholeMinutes, Advice: keepTimes, OnArrivals: true})
 	}
 	if g.unsized > 0 {
 		rows := human.Plural(g.unsized, "row")
@@ -197,7 +198,8 @@ func (g *filling) describeHits(report *trace.Report, hits hitCounts) {
 	if hits.underWay > 0 {
 		sessions := human.Plural(hits.underWay, "session") + " began before the log"
 		summarize(report, sessions)
-		addNote(report, &report.Minor, sessions+"; simulated at the logged times, they find their history cached as often as later turns do "+startCold)
+		text := sessions + "; simulated at the logged times, they find their history cached as often as later turns do "
+		report.AddNote(trace.Note{Text: text + startCold.Text, Advice: startCold, Minor: true})
 		note += " unless the fleet would have kept them from before its start"
 	}
 	const leastShare = 0.005

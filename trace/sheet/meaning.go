@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -163,7 +163,9 @@ func (r *reader) isRequest(f *file, w *row) error {
 	if text := f.textOf(requestCount, r.cells); text != "" {
 		n, ok := f.Whole(text, f.means[requestCount][0])
 		if ok && n > 1 {
-			return w.at.Fault(f.nameOf(requestCount), text, "1: a row that sums requests has lost their times and lengths "+takeAsOne)
+			message := usererr.New("%s is %d, so the row sums up requests whose own times and lengths are lost", usererr.This, n).
+				Advise("trace.rows", "Export a row for each request, or add --rows plain to take each row as one request.")
+			return w.at.Fault(f.nameOf(requestCount), text, "1").Worded(message)
 		}
 	}
 	if f.says(warmUp) {
@@ -191,7 +193,7 @@ func (r *reader) readPriority(f *file, w *row) error {
 		w.priority = int32(n)
 		w.hasPriority = true
 	case f.isNamed(meaningWords[priority]):
-		return w.at.Fault(f.nameOf(priority), quote(text), "a whole number; the smaller, the more urgent")
+		return w.at.Fault(f.nameOf(priority), quote(text), "a whole number (the smaller, the more urgent)")
 	default:
 		r.census.wordyPriority = true
 	}
@@ -243,5 +245,3 @@ func addNote(report *trace.Report, lesser *[]string, note string) {
 		*lesser = append(*lesser, note)
 	}
 }
-
-var takeAsOne = advice.Declare("trace.rows", "(--rows plain takes it as one request)")

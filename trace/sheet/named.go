@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -151,9 +153,18 @@ func (f *file) checkNamed(found func(name string) bool) error {
 		isAbsent := i < 0 && (t.name != NoColumn || required)
 		neverTurnedUp := i >= 0 && t.name != "" && f.origins[i] == awaited && !found(t.name)
 		lacking := isAbsent || neverTurnedUp
-		p.Check(!lacking, "column."+t.word, t.name, "one of the columns of "+f.header.File.Name()+": "+f.list())
+		if lacking {
+			p.Add(f.unknownColumn("column."+t.word, t.name))
+		}
 	}
 	return p.Err()
+}
+
+// unknownColumn refuses a setting that names a column which the file lacks.
+func (f *file) unknownColumn(field, name string) *setting.Error {
+	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.header.File.Name()).
+		Remedy("Use one of its columns: %s", f.list())
+	return invalid.Setting(field, name, message)
 }
 
 // unitOfName returns the unit that ends the name of a column, as in elapsed_ms, or nil.
@@ -257,14 +268,14 @@ func Found(head []byte) string {
 	if c == nil || len(table.Shown(c.Names)) < 2 {
 		return ""
 	}
-	advice := "in a request log, name them timestamp, input_tokens and output_tokens"
+	remedy := "If this is a request log, name its columns timestamp, input_tokens and output_tokens."
 	if flags := c.propose(head); flags != "" {
-		advice = "if this is a request log, say which is which: " + flags
+		remedy = "If this is a request log with token counts, say which column is which: " + flags
 	}
 	if slices.ContainsFunc(c.Names, meanColumn.MatchString) {
-		advice += "\nif its rows sum up many requests, leave out the file, and give --input, --output and --rate"
+		remedy += "\nIf its rows sum up many requests, leave out the file, and give --input, --output and --rate."
 	}
-	return fmt.Sprintf("\n%s\nfound the columns %s", advice, c.list())
+	return fmt.Sprintf("\n%s\nThe file has the columns %s.", remedy, c.list())
 }
 
 // Unknown returns the columns of a table whose arrival, input or output is not recognized, and the keys of [Columns]

@@ -1,6 +1,11 @@
 package sheet
 
-import "github.com/reprise-sim/reprise/setting"
+import (
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
+)
 
 // Sources from which shared prefixes are rebuilt.
 const (
@@ -36,27 +41,32 @@ func (o *Options) guesses() bool { return !o.Plain && !o.Logged && !o.besideBloc
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.
 func Idle(blockSize int, ids, cover string) error {
-	const want = "nothing: a table has no block ids"
-	var p setting.Problems
-	p.Check(blockSize == 0, "block_size", blockSize, want)
-	p.Check(ids == "" || ids == "auto", "ids", ids, want)
-	p.Check(cover == "" || cover == "auto", "ids_cover", cover, want)
-	return p.Err()
+	return reading.RefuseBlockOptions(blockSize, ids, cover, "a table has no block ids")
 }
 
 // check returns a setting error for each option that a file gives nothing to act on.
 func (o *Options) check(f *file) error {
-	lacks := func(column string) string {
-		return "a log with a column " + column + ", unlike " + f.header.File.Name()
-	}
-	lacksMeaning := func(column string, m meaning) string {
-		return lacks(column) + ", or its name: " + flagFor(meaningWords[m], "FIELD")
-	}
 	var p setting.Problems
-	p.Check(o.Sharing != SharingLogged || f.says(cacheRead), "sharing", o.Sharing, lacksMeaning("cached_tokens", cacheRead))
-	p.Check(o.Sharing != SharingSessions || f.says(session), "sharing", o.Sharing, lacksMeaning("session_id", session))
-	p.Check(o.OnlyModel == "" || f.says(model), "only_model", o.OnlyModel, lacksMeaning("model", model))
-	p.Check(o.ClassColumn == "" || f.class >= 0, "class_column", o.ClassColumn, "one of the columns of "+f.header.File.Name()+": "+f.list())
-	p.Check(o.TimeUnit == "" || f.has(arrival) && !f.clock.date, "time_unit", o.TimeUnit, lacks("of times that are numbers"))
+	fileName := f.header.File.Name()
+	needColumn := func(isSet bool, field, value, column string, m meaning) {
+		if isSet && !f.says(m) {
+			message := usererr.Needs(usererr.Words("%s %q", usererr.This, value), "a column "+column+", which "+fileName+" lacks").
+				Remedy("Name that column with %s, or remove %s.", flagFor(meaningWords[m], "FIELD"), usererr.This)
+			p.Add(invalid.Setting(field, value, message))
+		}
+	}
+
+	needColumn(o.Sharing == SharingLogged, "sharing", o.Sharing, "cached_tokens", cacheRead)
+	needColumn(o.Sharing == SharingSessions, "sharing", o.Sharing, "session_id", session)
+	needColumn(o.OnlyModel != "", "only_model", o.OnlyModel, "model", model)
+	if o.ClassColumn != "" && f.class < 0 {
+		p.Add(f.unknownColumn("class_column", o.ClassColumn))
+	}
+
+	if o.TimeUnit != "" && (!f.has(arrival) || f.clock.date) {
+		message := usererr.New("%s applies only to times that are numbers, but %s has no such column", usererr.This, fileName).
+			Remedy("Remove it.")
+		p.Add(invalid.Setting("time_unit", o.TimeUnit, message))
+	}
 	return p.Err()
 }

@@ -85,6 +85,7 @@ func (o *overlaps) describe(report *trace.Report) {
 		addNote(report, &report.Minor, fmt.Sprintf("the total of %s shows that the input or the output already holds cached or reasoning tokens: they count once", rows(o.countedTwice)))
 	}
 	if len(o.totalTooLow) > 0 {
-		addNote(report, nil, fmt.Sprintf("the parts of the usage add up to more than the total in %s: the parts are read "+confirmParts, rows(o.totalTooLow)))
+		text := fmt.Sprintf("the parts of the usage add up to more than the total in %s: the parts are read ", rows(o.totalTooLow))
+		report.AddNote(trace.Note{Text: text + confirmParts.Text, Advice: confirmParts})
 	}
 }

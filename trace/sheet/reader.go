@@ -9,10 +9,12 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // row is a request.
@@ -108,7 +110,7 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) er
 	cells, bad := f.split(line, &r.splitter)
 	if bad != nil {
 		r.noteEnd(f.isTorn(line))
-		return at.Fault("", bad.Found, bad.Want)
+		return at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
 	}
 	if len(cells) == 0 {
 		return trace.ErrNoRow
@@ -188,7 +190,7 @@ func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
 	if f.says(session) {
 		w.session = nameIn(f.textOf(session, r.cells), slab)
 		if table.Shortened(w.session) {
-			return w.at.Fault(f.nameOf(session), quote(w.session), table.WantDigits)
+			return w.at.Fault(f.nameOf(session), quote(w.session), table.WantDigits).Worded(table.RoundedNumber(w.session))
 		}
 	}
 	if id := f.textOf(traceID, r.cells); id != "" && f.exporter == general && !f.isNamed(meaningWords[session]) {
@@ -220,7 +222,7 @@ func (r *reader) time(f *file, w *row) error {
 	}
 	text := f.timeText(r.cells)
 	if table.Shortened(text) {
-		return w.at.Fault(f.name(arrival), quote(text), table.WantDigits)
+		return w.at.Fault(f.name(arrival), quote(text), table.WantDigits).Worded(table.RoundedNumber(text))
 	}
 	ms, k, ok := f.number(text)
 	if !ok {
@@ -231,14 +233,15 @@ func (r *reader) time(f *file, w *row) error {
 		w.date = t.Sub(r.format.firstDate)
 		ms, k = float64(w.date-r.format.origin)/1e6, clock{date: true}
 		if f.clock.date && w.date.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
-			return w.at.Fault(f.name(arrival), quote(text), "a date within ten years of "+f.first+": a column cannot mix two clocks")
+			return reading.MixedClocks(w.at, f.name(arrival), quote(text), "a date within ten years of "+f.first)
 		}
 	}
 	if f.first == "" { // no clock: the rows above are bad too
-		return w.at.Fault(f.name(arrival), quote(text), "a valid time in the first MiB of the file")
+		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time", usererr.This, quote(text))
+		return w.at.Fault(f.name(arrival), quote(text), "a valid time in the first MiB of the file").Worded(message)
 	}
 	if k != f.clock {
-		return w.at.Fault(f.name(arrival), quote(text), fmt.Sprintf("%v like %s: a column cannot mix two clocks", f.clock, f.first))
+		return reading.MixedClocks(w.at, f.name(arrival), quote(text), fmt.Sprintf("%v like %s", f.clock, f.first))
 	}
 	w.timeMs = ms
 	return nil

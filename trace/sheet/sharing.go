@@ -4,8 +4,9 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -42,7 +43,9 @@ func (c *census) chooseSharing(o *Options, report *trace.Report) (sharing, error
 	share := human.Percent(float64(c.cachedTokens) / float64(report.InputTokens))
 	switch {
 	case s.source == SharingLogged && s.prefix > 0:
-		return s, &setting.Error{Field: "shared_prefix", Value: s.prefix, Want: "nothing: the log has cached tokens, which --sharing none or sessions ignores"}
+		message := usererr.Conflict(usererr.This, "a log that has cached tokens").
+			Remedy("Remove it, or ignore the cached tokens with --sharing none or --sharing sessions.")
+		return s, invalid.Setting("shared_prefix", s.prefix, message)
 	case s.source == SharingLogged && len(s.turns) > 0:
 		report.Summary = fmt.Sprintf("shared prefixes from logged sessions and cached tokens (%s)", share)
 		addNote(report, &report.Minor, fmt.Sprintf("the logged prefix cache hit rate is %s; shared prefixes are inferred only from those hits and the sessions, "+
@@ -56,12 +59,9 @@ func (c *census) chooseSharing(o *Options, report *trace.Report) (sharing, error
 			"all hits fall on one prefix, so this log cannot rank routers or size caches: add a column session_id", share))
 	case s.source == SharingSessions:
 		report.Summary = "shared prefixes assumed from logged sessions"
-		lesser := &report.Minor
-		if o.Sharing == "" { // nothing in the log bears the assumption out
-			lesser = nil
-		}
-		note := "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history " + confirmSessions
-		addNote(report, lesser, note)
+		isConfirmed := o.Sharing != "" // nothing in the log bears the assumption out
+		note := "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history " + confirmSessions.Text
+		report.AddNote(trace.Note{Text: note, Advice: confirmSessions, Minor: isConfirmed})
 		if isGuess {
 			report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.SessionsOnly, Note: note})
 		}
@@ -102,7 +102,8 @@ func (c *census) bestSource(o *Options, turns bool, report *trace.Report) string
 	case c.logged == 0 && turns:
 		return SharingSessions
 	case turns:
-		addNote(report, nil, "no row has cached tokens, so the turns of a session share nothing; "+useSessions)
+		const text = "no row has cached tokens, so the turns of a session share nothing; "
+		report.AddNote(trace.Note{Text: text + useSessions.Text, Advice: useSessions})
 	}
 	return SharingNone
 }

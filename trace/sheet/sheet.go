@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -43,7 +45,9 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	case monthErr != nil || max(byDay.Report().LastMs, byMonth.Report().LastMs) < 86400e3:
 		return byDay, nil
 	}
-	return nil, f.unordered.timeFault("dates like 2024-03-01: no row shows whether the day or the month comes first")
+	message := usererr.New("%s has dates like %q, and no row shows whether the day or the month comes first",
+		usererr.This, f.unordered.first).Remedy("Write the dates like 2024-03-01.")
+	return nil, f.unordered.timeFault("dates like 2024-03-01", message)
 }
 
 // file is the layout detected from the start of a file.
@@ -61,8 +65,8 @@ type file struct {
 }
 
 // timeFault refuses the file's arrival column as a whole.
-func (f *file) timeFault(want string) error {
-	return f.header.Fault(f.name(arrival), strconv.Quote(f.first), want)
+func (f *file) timeFault(want string, message *usererr.Error) error {
+	return f.header.Fault(f.name(arrival), strconv.Quote(f.first), want).Worded(message)
 }
 
 // format implements [trace.RowFormat] for the files of one trace.
@@ -118,7 +122,9 @@ func (f *format) add(in *trace.Input) error {
 	}
 	c := findColumns(head, &f.options, reading.PartitionsOf(in.Path()))
 	if c == nil {
-		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", "a header like timestamp,input_tokens,output_tokens")
+		const header = "a header like timestamp,input_tokens,output_tokens"
+		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
+		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", header).Worded(message)
 	}
 	one := &file{columns: c, header: trace.Place{File: in, Line: skipped + int32(max(c.Line, 1))}, above: skipped + int32(c.LastLine)}
 	f.keepIDs = f.keepIDs || c.id >= 0
@@ -157,9 +163,12 @@ func (f *format) add(in *trace.Input) error {
 	}
 	switch other := f.timed.clock; {
 	case one.serial:
-		return one.timeFault("a unit: name the column timestamp_days for a spreadsheet's serial dates, or timestamp_s for seconds")
+		message := usererr.New("%s has times like %q, which may be a spreadsheet's serial dates or seconds", usererr.This, one.first).
+			Remedy("Name the column timestamp_days for serial dates, or timestamp_s for seconds.")
+		return one.timeFault("a unit", message)
 	case other.unix != one.clock.unix:
-		return one.timeFault(fmt.Sprintf("%v as in %s: a trace cannot mix two clocks", other, f.timed.header.File.Name()))
+		otherTimes := fmt.Sprintf("%v as in %s", other, f.timed.header.File.Name())
+		return reading.MixedClocks(one.header, one.name(arrival), strconv.Quote(one.first), otherTimes)
 	case other.date != one.clock.date:
 		f.mixed = true
 		if one.clock.date {
@@ -197,7 +206,7 @@ func (f format) open(order table.DateOrder) (trace.Trace, error) {
 			return nil, err
 		}
 		for _, note := range f.spans.doubts() {
-			addNote(t.Report(), nil, note)
+			t.Report().AddNote(note)
 		}
 		f.checked = true
 		f.collected = nil
@@ -254,9 +263,12 @@ func (f *format) explain(err error) error {
 	switch {
 	case !errors.Is(err, trace.ErrNoRequests):
 	case len(f.otherModels) > 0:
-		return &setting.Error{Field: "only_model", Value: f.options.OnlyModel, Want: "a model of the log: " + f.otherModels.String()}
+		message := usererr.New("%s is %q, but no request of the log has that model", usererr.This, f.options.OnlyModel).
+			Remedy("Use one of the log's models: %s", f.otherModels.String())
+		return invalid.Setting("only_model", f.options.OnlyModel, message)
 	case f.spans.childless > 0:
-		return fmt.Errorf("%w: %s", err, f.spans.doubts()[0])
+		return usererr.Of(err).Remedy("Export all runs, not only the roots: the log lacks the calls below %s with their sums.",
+			human.Plural(f.spans.childless, "row"))
 	}
 	return withRemedy(err)
 }

@@ -110,12 +110,14 @@ func (s *spans) findSums() (changed bool) {
 }
 
 // doubts returns what the tree leaves open.
-func (s *spans) doubts() (notes []string) {
+func (s *spans) doubts() (notes []trace.Note) {
 	if s.childless > 0 {
-		notes = append(notes, fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.childless, "row")))
+		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.childless, "row"))
+		notes = append(notes, trace.Note{Text: text})
 	}
 	if s.larger > 0 {
-		notes = append(notes, fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums "+confirmCalls, human.Plural(s.larger, "parent")))
+		text := fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums ", human.Plural(s.larger, "parent"))
+		notes = append(notes, trace.Note{Text: text + confirmCalls.Text, Advice: confirmCalls})
 	}
 	return notes
 }

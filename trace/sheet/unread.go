@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -135,14 +136,15 @@ func (f *file) noteDoubts(report *trace.Report) {
 		proposed[s.look] = true
 	}
 	if work != nil {
-		addNote(report, nil, reading.WorkNote(work, proposed[reading.LikeSampling]))
+		report.AddNote(reading.WorkNote(work, proposed[reading.LikeSampling]))
 	}
 	remedy := nameColumns
 	if flags != nil {
-		remedy = fmt.Sprintf(useColumns, strings.Join(flags, " "))
+		remedy = advice.On("trace.column", "(use %s, or none in place of a name)", strings.Join(flags, " "))
 	}
 	if doubts != nil {
-		addNote(report, nil, fmt.Sprintf("some columns are not read: %s %s", reading.Brief(doubts, ", "), remedy))
+		text := fmt.Sprintf("some columns are not read: %s %s", reading.Brief(doubts, ", "), remedy)
+		report.AddNote(trace.Note{Text: text, Advice: remedy})
 	}
 	for _, one := range slices.Concat(f.ownFields, f.fields) {
 		if one.broken > 0 && (one.hasWanted || one.brokenCounts) && !f.options.Plain {

@@ -8,7 +8,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -16,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // WriteFile is like [os.WriteFile], but leaves an existing file as it was if it fails.
@@ -142,7 +143,7 @@ func NameUnfinished(path string, err error) error {
 	if latest == "" || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return fmt.Errorf("%w; a command that was to replace it left its result in %s", err, latest)
+	return usererr.Of(err).Remedy("Look in %s, where a command that was to replace it left its result.", latest)
 }
 
 // unfinishedPaths returns the first free path beside a file, and the taken one before it, or "".

@@ -2,11 +2,12 @@ package draft
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Publish moves the main file to path, with its companions. These have the given suffixes; those of an earlier file
@@ -22,7 +23,7 @@ func (s *Set) Publish(path string, suffixes ...string) error {
 	}
 	for _, suffix := range append(suffixes, "") {
 		if info, err := os.Stat(path + suffix); err == nil && info.IsDir() {
-			return &fs.PathError{Op: "replace", Path: path + suffix, Err: errors.New("is a folder")}
+			return &fs.PathError{Op: "replace", Path: path + suffix, Err: errors.New("it is a folder")}
 		}
 	}
 
@@ -30,7 +31,7 @@ func (s *Set) Publish(path string, suffixes ...string) error {
 	for _, run := range s.publishSteps(path, sparePath, suffixes) {
 		err := run()
 		if err != nil && exists(sparePath) {
-			return fmt.Errorf("%w; the new result is in %s", err, sparePath)
+			return usererr.Of(err).Remedy("Take the new result from %s.", sparePath)
 		}
 		if err != nil {
 			return err

@@ -9,12 +9,13 @@ package input
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // maxKept is the size from which a file is watched and not kept.
@@ -114,7 +115,7 @@ func readLimited(path string) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, maxKept))
 	if len(content) == maxKept {
-		return nil, fmt.Errorf("%s: %d MiB or more: want a smaller file", path, maxKept>>20)
+		return nil, usererr.New("the file must be smaller than %d MiB", maxKept>>20).At(path)
 	}
 	return content, err
 }

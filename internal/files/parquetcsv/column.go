@@ -88,7 +88,7 @@ func (c *column) appendCell(text []byte) ([]byte, error) {
 			return text, nil
 		}
 		if err := c.load(); err == io.EOF {
-			return nil, errors.New("fewer values than rows")
+			return nil, errors.New("there are fewer values than rows")
 		} else if err != nil {
 			return nil, err
 		}
@@ -135,7 +135,7 @@ func (c *column) appendMap(text []byte) ([]byte, error) {
 	c.cell = append(c.cell[:0], '{')
 	for more := true; more; {
 		if err := c.mapped.load(); err == io.EOF {
-			return nil, errors.New("fewer values than keys")
+			return nil, errors.New("there are fewer values than keys")
 		} else if err != nil {
 			return nil, err
 		}

@@ -13,6 +13,8 @@ import (
 	"io"
 
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Is reports whether head starts a Parquet file.
@@ -39,7 +41,7 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 	r := &reader{columns: columnsOf(f.Root(), "")}
 	for _, group := range f.RowGroups() {
 		if group.NumRows() < 0 {
-			return nil, errors.New("a negative number of rows")
+			return nil, errors.New("its number of rows is negative")
 		}
 		r.rows += group.NumRows()
 	}
@@ -49,7 +51,7 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 		readable = readable || c.pages != nil
 	}
 	if !readable {
-		return nil, errors.New("no column of numbers, times or text")
+		return nil, errors.New("it has no column of numbers, times or text")
 	}
 	r.text[len(r.text)-1] = '\n'
 	return r, nil
@@ -61,7 +63,8 @@ func explain(err *error) {
 		*err = fmt.Errorf("%v", cause)
 	}
 	if *err != nil && *err != io.EOF {
-		*err = fmt.Errorf("found a damaged or unsupported Parquet file (%v), expected a whole table", *err)
+		*err = usererr.New("the Parquet file is damaged or not supported (%v)", *err).
+			Remedy("Copy the whole file again, or export the table as CSV.")
 	}
 }
 
@@ -89,7 +92,7 @@ func (r *reader) fill() (err error) {
 		for _, c := range r.columns {
 			text, err = c.appendCell(text)
 			if err != nil {
-				return fmt.Errorf("column %q: %w", c.name, err)
+				return fmt.Errorf("in the column %q, %w", c.name, err)
 			}
 			text = append(text, ',')
 		}

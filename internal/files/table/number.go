@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // numeric reports whether a cell looks like a number in some locale.
@@ -155,4 +157,19 @@ func Shortened(cell string) bool {
 }
 
 // WantDigits is the expectation to report for a [Shortened] cell.
-const WantDigits = "all its digits: a spreadsheet rounded it; format the column as a number before saving"
+const WantDigits = "a number with all its digits"
+
+// RoundedNumber words a [Shortened] cell, whose column is [usererr.This].
+func RoundedNumber(cell string) *usererr.Error {
+	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).
+		Remedy("Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
+}
+
+// WantUnambiguous is the expectation to report for a cell that is [Header.Ambiguous].
+const WantUnambiguous = "an unambiguous number"
+
+// AmbiguousNumber words a cell that is [Header.Ambiguous], and whose column is [usererr.This].
+func AmbiguousNumber(cell string) *usererr.Error {
+	return usererr.New("%s is %.40q, whose separator may mark either thousands or decimals", usererr.This, cell).
+		Remedy("Remove the thousands separator, or add a decimal place.")
+}

@@ -180,8 +180,7 @@ func (r *Row) Number(column string) float64 {
 	case !ok:
 		r.Fail(column, strconv.Quote(text), "a finite number")
 	case h.Ambiguous(text, r.t.index(column)) && (h.Separator == ';') == strings.Contains(text, "."):
-		r.Refuse(column, usererr.New("%s is %s, whose separator may mark either thousands or decimals", column, text).
-			Remedy("Remove the thousands separator, or add a decimal place."))
+		r.Refuse(column, AmbiguousNumber(text))
 	case h.Units != nil && otherTimeUnit(h.Units[r.t.index(column)], column):
 		unit := h.Units[r.t.index(column)]
 		r.Refuse(column, usererr.New("%s is %s %s, but the column's name does not state that unit", column, text, unit).

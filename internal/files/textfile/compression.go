@@ -2,11 +2,12 @@ package textfile
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Compression is the name of a compression format.
@@ -47,7 +48,9 @@ func (c Compression) Reader(r io.Reader) (io.Reader, error) {
 	return decompressor{r, c}, nil
 }
 
-func (c Compression) failed(err error) error { return fmt.Errorf("unpacking %s: %w", c, err) }
+func (c Compression) failed(err error) error {
+	return usererr.New("the %s data cannot be unpacked (%w)", c, err).Remedy("Check that the file was copied completely.")
+}
 
 // decompressor names the format in read errors.
 type decompressor struct {
@@ -68,24 +71,24 @@ var binaries = []struct {
 	offset           int
 	magic, name, fix string
 }{
-	{0, "PK\x03\x04", "a spreadsheet (.xlsx, .ods) or a zip archive", "save the sheet as CSV, or unpack the archive"},
-	{0, "\xd0\xcf\x11\xe0", "an Excel workbook (.xls)", "save the sheet as CSV"},
-	{0, "PAR1", "a Parquet file inside gzip or zstd", "unpack it"},
-	{0, "ARROW1", "an Arrow or Feather file", "export it as CSV or JSON Lines"},
-	{0, "SQLite format 3", "an SQLite database", "export the table as CSV"},
-	{0, "\xfd7zXZ", "xz compression", "unpack it, or use gzip or zstd"},
-	{4, "1AY&SY", "bzip2 compression", "unpack it, or use gzip or zstd"},
-	{257, "ustar\x00", "a tar archive", "unpack it"},
-	{257, "ustar  \x00", "a tar archive", "unpack it"},
-	{0, `{\rtf`, "Rich Text (.rtf)", "save it as plain text"},
-	{0, "version https://git-lfs", "a Git LFS pointer", "run git lfs pull"},
+	{0, "PK\x03\x04", "a spreadsheet (.xlsx, .ods) or a zip archive", "Save the sheet as CSV, or unpack the archive."},
+	{0, "\xd0\xcf\x11\xe0", "an Excel workbook (.xls)", "Save the sheet as CSV."},
+	{0, "PAR1", "a Parquet file inside gzip or zstd", "Unpack it."},
+	{0, "ARROW1", "an Arrow or Feather file", "Export it as CSV or JSON Lines."},
+	{0, "SQLite format 3", "an SQLite database", "Export the table as CSV."},
+	{0, "\xfd7zXZ", "a file with xz compression", "Unpack it, or use gzip or zstd."},
+	{4, "1AY&SY", "a file with bzip2 compression", "Unpack it, or use gzip or zstd."},
+	{257, "ustar\x00", "a tar archive", "Unpack it."},
+	{257, "ustar  \x00", "a tar archive", "Unpack it."},
+	{0, `{\rtf`, "Rich Text (.rtf)", "Save it as plain text."},
+	{0, "version https://git-lfs", "a Git LFS pointer", "Fetch its content: git lfs pull"},
 }
 
 // Binary returns an error that names the format if head starts a known non-text file.
 func Binary(head []byte) error {
 	for _, b := range binaries {
 		if len(head) > b.offset && bytes.HasPrefix(head[b.offset:], []byte(b.magic)) {
-			return fmt.Errorf("found %s, expected a text file: %s", b.name, b.fix)
+			return usererr.New("this is %s, which Reprise cannot read", b.name).Remedy("%s", b.fix)
 		}
 	}
 	return nil

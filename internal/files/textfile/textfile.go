@@ -20,6 +20,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // byteOrderMark is U+FEFF in UTF-8.
@@ -64,7 +65,7 @@ func parquetText(r io.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	if len(stored) > maxBytes {
-		return nil, fmt.Errorf("more than %d MiB of Parquet: want a smaller file", maxBytes>>20)
+		return nil, usererr.New("the Parquet file is larger than the limit of %d MiB", maxBytes>>20)
 	}
 	return parquetcsv.NewReader(bytes.NewReader(stored), int64(len(stored)))
 }
@@ -80,7 +81,7 @@ func ReadAll(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if len(text) > maxBytes {
-		return nil, fmt.Errorf("more than %d MiB of text: want a smaller file", maxBytes>>20)
+		return nil, usererr.New("the file has more text than the limit of %d MiB", maxBytes>>20)
 	}
 	return Clean(text), nil
 }

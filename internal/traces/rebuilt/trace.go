@@ -164,7 +164,8 @@ func (t *Trace) describeVerdict() {
 		r.AddNote(trace.Note{Text: "the rebuilt traffic overloads " + overload + "; if these are today's servers, reprise fit corrects their speed"})
 	case t.Verdict == Stated || t.HitRate() < fewHits:
 	case t.Prefixes > 0:
-		r.AddNote(trace.Note{Text: fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, "+keepConversations, t.Fleet, hits, remedy)})
+		note := fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, %s", t.Fleet, hits, remedy, keepConversations)
+		r.AddNote(trace.Note{Text: note, Advice: keepConversations})
 	default:
 		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeated()), remedy)
 		r.AddNote(trace.Note{Text: note})
@@ -173,7 +174,8 @@ func (t *Trace) describeVerdict() {
 			Opposite: t.opposite(func(other *Traffic) { other.Prefixes = 1 }),
 		})
 		if t.Verdict == Unchecked {
-			r.AddNote(trace.Note{Text: "the assumed conversations were not checked against the real servers' queues, because that check needs one pool with your current GPU, model and layout, " + withoutPolicy})
+			const unchecked = "the assumed conversations were not checked against the real servers' queues, because that check needs one pool with your current GPU, model and layout, "
+			r.AddNote(trace.Note{Text: unchecked + withoutPolicy.Text, Advice: withoutPolicy})
 		}
 	}
 }
@@ -204,6 +206,6 @@ func (t *Traffic) crowd() {
 	}
 }
 
-var withoutPolicy = advice.Declare("", "and no --policy")
+var withoutPolicy = advice.On("", "and no --policy")
 
-var keepConversations = advice.Declare("trace.sharing", "and --sharing sessions keeps the multi-turn chats if your current servers differ from these")
+var keepConversations = advice.On("trace.sharing", "and --sharing sessions keeps the multi-turn chats if your current servers differ from these")

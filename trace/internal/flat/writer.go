@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -54,8 +56,9 @@ func (w *Writer) Put(line *jsonrow.Line, n *trace.Node) error {
 func CheckIDs(t *trace.Task, blockSize int) error {
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; blockSize > 0 && n.Input.Len()/blockSize > tasks.MaxBlockIDs {
-			return fmt.Errorf("node %s: %d tokens at block size %d: want at most %d block ids in a prompt, or the native format",
-				n.ID, n.Input.Len(), blockSize, tasks.MaxBlockIDs)
+			return usererr.New("node %s has %d tokens, which at block size %d exceed the limit of %s block ids in a prompt",
+				n.ID, n.Input.Len(), blockSize, human.Count(tasks.MaxBlockIDs)).
+				Remedy("Write the trace in the native format.")
 		}
 	}
 	return nil

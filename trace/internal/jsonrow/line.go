@@ -2,8 +2,9 @@ package jsonrow
 
 import (
 	"encoding/json"
-	"fmt"
 	"strconv"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Line builds one JSON object, field by field. It keeps the first error until the next Begin.
@@ -26,7 +27,7 @@ func (l *Line) End() ([]byte, error) {
 // Refuse records an error for End to return.
 func (l *Line) Refuse(format string, args ...any) {
 	if l.err == nil {
-		l.err = fmt.Errorf(format, args...)
+		l.err = usererr.New(format, args...)
 	}
 }
 
@@ -74,7 +75,7 @@ func (l *Line) Count(name string, n int64) {
 // Time adds a time in ms, which must be in the range that [Scanner.Time] accepts.
 func (l *Line) Time(name string, ms float64) {
 	if !(ms >= 0 && ms <= MaxMs) {
-		l.Refuse("%s: found %v, expected milliseconds, from 0 to 1e15", name, ms)
+		l.Refuse("%w", usererr.Invalid(name, ms, "from 0 to 1e15 milliseconds"))
 	}
 	l.key(name)
 	l.text = AppendFloat(l.text, ms)
@@ -94,7 +95,7 @@ func (l *Line) Raw(name string, raw json.RawMessage) {
 	l.key(name)
 	text, err := appendRaw(l.text, raw)
 	if err != nil {
-		l.Refuse("%s: %w", name, err)
+		l.Refuse("%s cannot be written as JSON: %w", name, err)
 	}
 	l.text = text
 }

@@ -40,7 +40,7 @@ func (s *Scanner) Time(want string) float64 {
 	f := s.Float(want)
 	if f < 0 || f > MaxMs {
 		if f > MaxMs {
-			want = "milliseconds, at most 1e15"
+			want = "at most 1e15 milliseconds"
 		}
 		s.at = from
 		s.want(want)
@@ -108,6 +108,9 @@ func (s *Scanner) numberContinues(at int) bool {
 func (s *Scanner) Uint64s(dst []uint64, want string) []uint64 {
 	for s.OpenArray("an array in []"); s.More(); {
 		dst = append(s.plainIDs(dst), s.Uint64(want))
+		if s.fault != nil {
+			s.fault.blameItem()
+		}
 	}
 	return dst
 }
@@ -144,6 +147,9 @@ func (s *Scanner) Uint32s(dst []uint32, want string) []uint32 {
 		if n > math.MaxUint32 {
 			s.at = from
 			s.want(want)
+		}
+		if s.fault != nil {
+			s.fault.blameItem()
 			return dst
 		}
 		dst = append(dst, uint32(n))

@@ -2,16 +2,13 @@ package jsonrow
 
 import (
 	"bytes"
+	"strconv"
+	"strings"
 	"unicode"
 	"unicode/utf8"
-)
 
-// Fault describes an error in a row.
-type Fault struct {
-	Field string // path of the field, "" for the row as a whole
-	Value string // the value found, truncated if long
-	Want  string // the expected value
-}
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
 
 // maxDepth limits the nesting of values.
 const maxDepth = 256
@@ -45,10 +42,10 @@ func (s *Scanner) Fault() *Fault { return s.fault }
 // Open consumes the start of an object.
 func (s *Scanner) Open() {
 	if s.depth == len(s.keys) {
-		s.want("fewer nested objects")
+		s.failAs(tooDeep, "fewer nested objects")
 	}
 	if !s.take('{') {
-		s.want("an object in {}")
+		s.want("a JSON object in {}")
 		return
 	}
 	s.keys[s.depth] = span{}
@@ -68,12 +65,12 @@ func (s *Scanner) Key() ([]byte, bool) {
 	key, ok := s.quoted()
 	if !ok {
 		s.keys[s.depth-1] = span{}
-		s.want(s.encoding("a key in quotes"))
+		s.failAs(badSyntax, s.encoding("a key in quotes"))
 		return nil, false
 	}
 	s.keys[s.depth-1] = span{from + 1, s.at - 1}
 	if !s.take(':') {
-		s.want("a colon")
+		s.failAs(badSyntax, "a colon")
 		return nil, false
 	}
 	return key, true
@@ -89,7 +86,7 @@ func (s *Scanner) AtObject() bool {
 func (s *Scanner) Close() {
 	s.skipSpace()
 	if s.fault == nil && s.at < len(s.line) {
-		s.want("one object on the line")
+		s.failAs(trailingText, "one object on the line")
 	}
 }
 
@@ -117,12 +114,12 @@ func (s *Scanner) step(end byte, want string) bool {
 	}
 	if !fresh {
 		if !s.take(',') {
-			s.want(want)
+			s.failAs(badSyntax, want)
 			return false
 		}
 		s.skipSpace()
 		if s.at < len(s.line) && s.line[s.at] == end {
-			s.Fail("", "a comma before "+string(end), "none after the last item")
+			s.record("", Fault{Value: "a comma before " + string(end), Want: "none after the last item", kind: trailingComma})
 			return false
 		}
 	}
@@ -150,22 +147,53 @@ func (s *Scanner) skipSpace() {
 	}
 }
 
-// Fail records a fault and stops the scan. name is a field of the innermost open object, or "" for the
+// record keeps the first fault and stops the scan. name is a field of the innermost open object, or "" for the
 // current field.
-func (s *Scanner) Fail(name, value, want string) {
+func (s *Scanner) record(name string, f Fault) {
 	if s.fault == nil {
-		s.fault = &Fault{Field: s.path(name), Value: value, Want: want}
+		f.Field = s.path(name)
+		s.fault = new(f)
 	}
 }
 
+// Fail records an invalid value. name is a field of the innermost open object, or "" for the current field.
+func (s *Scanner) Fail(name, value, want string) { s.record(name, Fault{Value: value, Want: want}) }
+
+// Refuse is [Scanner.Fail] for a fault of any kind. [usererr.This] stands for the field.
+func (s *Scanner) Refuse(name, value, want string, message *usererr.Error) {
+	s.record(name, Fault{Value: value, Want: want, wording: message})
+}
+
 // Missing records that the object just read lacks a field.
-func (s *Scanner) Missing(name, want string) { s.Fail(name, "nothing", want) }
+func (s *Scanner) Missing(name, want string) {
+	s.record(name, Fault{Value: "nothing", Want: want, kind: missingField})
+}
 
 // Duplicate records that the current key is repeated.
-func (s *Scanner) Duplicate() { s.want("the field once") }
+func (s *Scanner) Duplicate() { s.failAs(repeatedField, "the field once") }
 
-// want records a fault at the next value.
-func (s *Scanner) want(want string) { s.Fail("", s.found(), want) }
+// want records that the next value is invalid.
+func (s *Scanner) want(want string) { s.failAs(badValue, want) }
+
+// failAs records a fault at the next value. If there is none, the JSON itself is at fault.
+func (s *Scanner) failAs(kind faultKind, want string) {
+	s.skipSpace()
+	switch {
+	case s.at == len(s.line):
+		kind = cutOff
+	case kind == badValue && s.atDelimiter():
+		kind = badSyntax
+	}
+
+	found := s.found()
+	if kind == trailingText && s.atDelimiter() {
+		found = strconv.Quote(string(s.line[s.at]))
+	}
+	s.record("", Fault{Value: found, Want: want, kind: kind})
+}
+
+// atDelimiter reports whether the next byte ends a value.
+func (s *Scanner) atDelimiter() bool { return strings.IndexByte(",}]", s.line[s.at]) >= 0 }
 
 // path returns the dotted path of a field.
 func (s *Scanner) path(name string) string {

@@ -74,7 +74,7 @@ func (s *Scanner) value(depth int) {
 		return
 	}
 	if depth == maxDepth {
-		s.want("less deeply nested values")
+		s.failAs(tooDeep, "less deeply nested values")
 		return
 	}
 	if s.at == len(s.line) {
@@ -84,7 +84,7 @@ func (s *Scanner) value(depth int) {
 	switch c := s.line[s.at]; {
 	case c == '"':
 		if !s.skipText() {
-			s.want(s.encoding("a string of valid text"))
+			s.failAs(badSyntax, s.encoding("a string of valid text"))
 		}
 	case c == '{':
 		s.object(depth)
@@ -96,7 +96,7 @@ func (s *Scanner) value(depth int) {
 	case s.word("true") || s.word("false") || s.word("null"):
 	default:
 		if n := s.number(); n.to == n.from {
-			s.want("a value")
+			s.failAs(badSyntax, "a value")
 		}
 	}
 }
@@ -106,10 +106,10 @@ func (s *Scanner) object(depth int) {
 	s.at++
 	for s.fresh = true; s.step('}', "a comma or }"); {
 		if !s.skipText() {
-			s.want("a key in quotes")
+			s.failAs(badSyntax, "a key in quotes")
 		}
 		if !s.take(':') {
-			s.want("a colon")
+			s.failAs(badSyntax, "a colon")
 		}
 		s.value(depth + 1)
 	}

@@ -32,7 +32,7 @@ func (t *Tree) Parse(row []byte) Value {
 	t.value(0, span{}, 0)
 	t.scan.Close()
 	if f := t.scan.Fault(); f != nil {
-		Value{tree: t, node: int32(len(t.nodes) - 1)}.Found(f.Value, f.Want)
+		Value{tree: t, node: int32(len(t.nodes) - 1)}.record(*f)
 	}
 	return Value{tree: t}
 }
@@ -47,7 +47,7 @@ func (t *Tree) value(parent int32, key span, depth int) int32 {
 	t.nodes = append(t.nodes, node{key: key, parent: parent})
 	switch {
 	case depth == maxDepth:
-		s.want("less deeply nested values")
+		s.failAs(tooDeep, "less deeply nested values")
 	case s.take('{'):
 		t.children(me, '}', "a comma or }", depth)
 	case s.take('['):
@@ -68,12 +68,12 @@ func (t *Tree) children(parent int32, end byte, want string, depth int) {
 		var key span
 		if from := s.at; end == '}' {
 			if !s.skipText() {
-				s.want("a key in quotes")
+				s.failAs(badSyntax, "a key in quotes")
 				return
 			}
 			key = (span{from + 1, s.at - 1})
 			if !s.take(':') {
-				s.want("a colon")
+				s.failAs(badSyntax, "a colon")
 			}
 		}
 		child := t.value(parent, key, depth+1)

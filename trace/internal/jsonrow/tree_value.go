@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Value is a value of a [Tree] or an absent field; null and NaN count as absent. Reading
@@ -35,13 +36,13 @@ func (v Value) Get(names ...string) Value {
 		return got
 	}
 	if !v.IsObject() {
-		v.Fail("an object in {}")
+		v.Fail("a JSON object in {}")
 		return got
 	}
 	for c := t.nodes[v.node].child; c != 0; c = t.nodes[c].next {
 		if field := (Value{tree: t, node: c}); index(names, t.bytes(t.nodes[c].key)) >= 0 && field.Exists() {
 			if got.absent == "" {
-				field.Fail("the field once")
+				field.record(Fault{Value: field.Excerpt(), Want: "the field once", kind: repeatedField})
 			}
 			got = field
 			t.nodes[c].asked = true
@@ -80,18 +81,36 @@ func (v Value) IsObject() bool { return v.first() == '{' }
 func (v Value) IsList() bool   { return v.first() == '[' }
 func (v Value) IsText() bool   { return v.first() == '"' }
 
-// Fail records that want was expected in place of the value.
-func (v Value) Fail(want string) { v.Found(cmp.Or(v.tree.scan.excerpt(v.Raw()), "nothing"), want) }
+// Excerpt returns the value's text for a message.
+func (v Value) Excerpt() string { return cmp.Or(v.tree.scan.excerpt(v.Raw()), "nothing") }
+
+// Fail records that the value is invalid or missing.
+func (v Value) Fail(want string) {
+	f := Fault{Value: v.Excerpt(), Want: want}
+	if len(v.Raw()) == 0 {
+		f.kind = missingField
+	}
+	v.record(f)
+}
 
 // Found is [Value.Fail] with a description in place of the value's text.
-func (v Value) Found(found, want string) {
+func (v Value) Found(found, want string) { v.record(Fault{Value: found, Want: want}) }
+
+// Refuse is [Value.Found] for a fault of any kind. [usererr.This] stands for the field.
+func (v Value) Refuse(found, want string, message *usererr.Error) {
+	v.record(Fault{Value: found, Want: want, wording: message})
+}
+
+// record keeps the first fault of the value's entry.
+func (v Value) record(f Fault) {
 	t, entry := v.tree, v.node
 	for entry != 0 && (t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
 		entry = t.nodes[entry].parent
 	}
 	if !t.nodes[entry].failed && len(t.faults) < maxFaults {
 		t.nodes[entry].failed = true
-		t.faults = append(t.faults, Fault{strings.Trim(t.path(v.node)+"."+v.absent, "."), found, want})
+		f.Field = strings.Trim(t.path(v.node)+"."+v.absent, ".")
+		t.faults = append(t.faults, f)
 	}
 }
 
@@ -123,7 +142,7 @@ func (v Value) List() (all []Value) {
 func (v Value) ListOf(n int, why string) []Value {
 	all := v.List()
 	if v.Exists() && len(all) != n {
-		v.Found(human.Plural(len(all), "value"), fmt.Sprintf("%d: %s", n, why))
+		v.Refuse(human.Plural(len(all), "value"), human.Plural(n, "value"), WrongLength(len(all), "value", n, why))
 		return nil
 	}
 	return all
@@ -141,7 +160,7 @@ func (v Value) IDs() []uint64 {
 		if signed, errSigned := strconv.ParseInt(strings.TrimSuffix(e.numeral(), ".0"), 10, 64); errSigned == nil {
 			id, err = uint64(signed), nil
 		}
-		e.check(err == nil, "an id: a whole number of 64 bits")
+		e.check(err == nil, "a whole number of 64 bits")
 		ids = append(ids, id)
 	}
 	return ids
@@ -173,7 +192,7 @@ func (v Value) Name() string {
 func (v Value) Word(known ...string) string {
 	word := strings.ToLower(strings.TrimSpace(v.Text()))
 	if (word != "" || !v.optional) && !slices.Contains(known, word) {
-		v.Fail(strings.Join(known, " or "))
+		v.Fail(usererr.Or(known))
 	}
 	return word
 }
@@ -202,7 +221,7 @@ func (v Value) Int(low, high int64) int64 {
 		return int64(f)
 	}
 	if !v.optional || v.Exists() {
-		v.Fail(fmt.Sprintf("a whole number from %d to %d", low, high))
+		v.Fail(fmt.Sprintf("a whole number from %s to %s", human.Count(float64(low)), human.Count(float64(high))))
 	}
 	return 0
 }
@@ -222,7 +241,7 @@ func isIntegerWithin(f float64, low, high int64) bool {
 const MaxTokens = 1 << 24
 
 // WantFewerTokens is what a fault expects in place of a count above [MaxTokens].
-const WantFewerTokens = "at most 16777216 tokens, which is more than any model's context"
+const WantFewerTokens = "at most 16,777,216 tokens (no model has a longer context)"
 
 // Tokens returns the length of a prompt or an output, or of a part of one.
 func (v Value) Tokens() int32 {
@@ -235,9 +254,9 @@ func (v Value) Tokens() int32 {
 }
 
 // Seconds, Millis and Nanos read a time in that unit and return it in ms.
-func (v Value) Seconds() float64 { return v.time(Micros(v.number()*1e3), "seconds, from 0 to 1e12") }
-func (v Value) Millis() float64  { return v.time(v.number(), "milliseconds, from 0 to 1e15") }
-func (v Value) Nanos() float64   { return v.time(Micros(v.number()/1e6), "nanoseconds, from 0 to 1e21") }
+func (v Value) Seconds() float64 { return v.time(Micros(v.number()*1e3), "from 0 to 1e12 seconds") }
+func (v Value) Millis() float64  { return v.time(v.number(), "from 0 to 1e15 milliseconds") }
+func (v Value) Nanos() float64   { return v.time(Micros(v.number()/1e6), "from 0 to 1e21 nanoseconds") }
 
 func (v Value) time(ms float64, want string) float64 {
 	if !v.check(ms >= 0 && ms <= MaxMs, want) {

@@ -3,10 +3,10 @@ package linefile
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Cut selects how a file is split into rows.
@@ -21,7 +21,8 @@ const (
 
 const spaces = " \t\r\n"
 
-var errOpenList = errors.New("found the end of the file, expected the ] that closes the list")
+var errOpenList error = usererr.New("the file ends without the ] that closes its list").
+	Remedy("Check that the file is complete, or add the ].")
 
 // CutOf detects the layout of a file from its beginning. JSON Lines with a malformed first row are
 // still split by line, so that the other rows get validated.

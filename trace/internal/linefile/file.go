@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // File is open for reading until it is garbage collected.
@@ -43,7 +44,7 @@ func Open(path string) (*File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && info.IsDir() {
-		err = fmt.Errorf("%s: is a directory, expected a file", path)
+		err = usererr.New("%s is a folder, but must be a file", path)
 	}
 	if err != nil {
 		f.Close()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // maxLine is the maximum line length in bytes.
@@ -66,7 +68,7 @@ func (l *Lines) Next() (Line, error) {
 	for {
 		text, offset, err := l.next()
 		if err == nil && l.number >= math.MaxInt32-l.inner {
-			return Line{}, fmt.Errorf("more than %d lines", l.number)
+			return Line{}, usererr.New("the file exceeds the limit of %s lines", human.Count(float64(l.number)))
 		}
 		l.number += 1 + l.inner
 		if l.records {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -57,7 +58,8 @@ func (d *Declared) Add(in *trace.Input, row []byte) error {
 	case d.in == nil:
 		d.BlockSize, d.in = int(size), in
 	case int(size) != d.BlockSize:
-		return fmt.Errorf("%s: block_size: found %d, expected %d as in %s: a trace has one block size (reprise trace mix merges such files)", in.Name(), size, d.BlockSize, d.in.Name())
+		return usererr.Invalid("block_size", size, fmt.Sprintf("%d as in %s", d.BlockSize, d.in.Name())).At(in.Name()).
+			Remedy("Merge files of different block sizes with reprise trace mix, because a trace has only one.")
 	}
 	return nil
 }
@@ -126,7 +128,7 @@ func (s *sheet) row(record []byte, at trace.Place) ([]byte, error) {
 	case at.Line <= s.above || bad == nil && len(cells) == 0:
 		return nil, trace.ErrNoRow
 	case bad != nil:
-		return nil, at.Fault("", bad.Found, bad.Want)
+		return nil, at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
 	case table.IsTotal(cells) && !s.hasIDs(cells):
 		return nil, trace.LeaveOut("a row of totals")
 	}
@@ -134,9 +136,9 @@ func (s *sheet) row(record []byte, at trace.Place) ([]byte, error) {
 		switch name := s.fields[i]; {
 		case name == "":
 		case table.Shortened(cell):
-			return nil, at.Fault(name, strconv.Quote(cell), table.WantDigits)
+			return nil, at.Fault(name, strconv.Quote(cell), table.WantDigits).Worded(table.RoundedNumber(cell))
 		case (name == "timestamp" || name == "created_time") && s.Ambiguous(cell, i):
-			return nil, at.Fault(name, cell, "an unambiguous number: remove the thousands separator, or add a decimal place")
+			return nil, at.Fault(name, cell, table.WantUnambiguous).Worded(table.AmbiguousNumber(cell))
 		}
 	}
 	return s.object(cells), nil

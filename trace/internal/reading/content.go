@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -20,9 +20,9 @@ func (p *Pass) BlockSize(v jsonrow.Value) {
 		p.Header.BlockSize = size
 		p.sizeFrom = p.At.File
 	case p.sizeFrom == nil || p.sizeFrom == p.At.File:
-		v.Fail(fmt.Sprintf("%d: the block size of the trace", p.Header.BlockSize))
+		v.Fail(fmt.Sprintf("%d, the block size of the trace", p.Header.BlockSize))
 	default:
-		v.Fail(fmt.Sprintf("%d: the block size of the trace, as in %s", p.Header.BlockSize, p.sizeFrom.Name()))
+		v.Fail(fmt.Sprintf("%d, the block size of the trace as in %s", p.Header.BlockSize, p.sizeFrom.Name()))
 	}
 }
 
@@ -34,7 +34,9 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		return nil
 	}
 	if size == 0 {
-		v.Found(human.Plural(len(ids), "id"), "none without a block size"+giveBlockSize)
+		message := usererr.Needs(usererr.This, "a block size, which the file does not state").
+			Advise("trace.block_size", "Give the tokens per block id with --block-size N.")
+		v.Refuse(human.Plural(len(ids), "id"), "none without a block size", message)
 		return nil
 	}
 	want := (int(tokens) + size - 1) / size
@@ -42,7 +44,8 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		want = int(tokens) / size
 	}
 	if len(ids) != want && tokens > 0 {
-		v.Found(human.Plural(len(ids), "id"), fmt.Sprintf("%d: one for each %s block of %d tokens in %d", want, p.Header.IDsCover, size, tokens))
+		message := jsonrow.WrongBlockCount(len(ids), tokens, want, p.Header.IDsCover, size)
+		v.Refuse(human.Plural(len(ids), "id"), human.Plural(want, "id"), message)
 		return nil
 	}
 	return ids[:want]
@@ -127,10 +130,3 @@ func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
 	}
 	return n
 }
-
-var giveBlockSize = advice.Declare("trace.block_size", " (--block-size)")
-
-var giveFormat = advice.Declare("trace.format", " (--format %v)")
-
-// GiveFormat ends the fault of a row that belongs to another format.
-func GiveFormat(name string) string { return fmt.Sprintf(giveFormat, name) }

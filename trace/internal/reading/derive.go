@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -65,7 +66,7 @@ func Requests(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonr
 	t, err := Tasks(h, func(p *Pass, v jsonrow.Value, t *trace.Task) error {
 		t.ReleaseMs, t.Nodes = trace.Untimed(), parse(p, v)
 		if len(t.Nodes) == 0 && !p.Failed() {
-			v.Found("no successful request", "at least one")
+			v.Refuse("no successful request", "at least one", usererr.New("the result has no successful request"))
 		}
 		return nil
 	}).Open(inputs, Options{})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -25,6 +26,7 @@ type Pass struct {
 	failed         []trace.Node
 	// alsoConcerned counts the calls that each note is about, beyond one for each occurrence.
 	alsoConcerned map[string]int
+	adviceByNote  map[string]advice.Advice
 	originMs      float64
 	tokens        []uint32
 	sizeFrom      *trace.Input // the file that stated the block size, or nil
@@ -44,7 +46,7 @@ func (p *Pass) refusal() error {
 	}
 	r := &trace.Refusal{}
 	for _, f := range p.tree.Faults() {
-		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, f.Want))
+		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, f.Want).Worded(f.Wording()))
 	}
 	return r
 }
@@ -59,6 +61,15 @@ func (p *Pass) samplesRow() bool {
 
 // Note counts one occurrence of a condition to report to the user.
 func (p *Pass) Note(what string) { p.notes[what]++ }
+
+// NoteWithAdvice is [Pass.Note] for a condition whose text includes advice.
+func (p *Pass) NoteWithAdvice(what string, remedy advice.Advice) {
+	if p.adviceByNote == nil {
+		p.adviceByNote = map[string]advice.Advice{}
+	}
+	p.Note(what)
+	p.adviceByNote[what] = remedy
+}
 
 // NoteOnCalls is [Pass.Note] for a condition that concerns n calls at once.
 func (p *Pass) NoteOnCalls(n int, what string) {
@@ -116,9 +127,12 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOut[reason]})
 	}
 	for _, what := range slices.Sorted(maps.Keys(p.notes)) {
-		r.NoteOnRows(p.notes[what]+p.alsoConcerned[what], fmt.Sprintf("%s: %d", what, p.notes[what]))
+		numCalls := p.notes[what] + p.alsoConcerned[what]
+		r.AddNote(trace.Note{Text: fmt.Sprintf("%s: %d", what, p.notes[what]), Rows: &numCalls, Advice: p.adviceByNote[what]})
 	}
-	r.Notes = append(r.Notes, p.unread.Notes(h.Format, SplitByModel)...)
+	for _, note := range p.unread.Notes(h.Format, SplitByModel) {
+		r.AddNote(note)
+	}
 	return nil
 }
 

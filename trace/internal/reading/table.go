@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -38,7 +39,10 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, needed []string, parse func
 		h := cmp.Or(findHeader(head, needed), &table.Header{Line: 1})
 		for _, name := range needed {
 			if len(head) > 0 && h.Column(name) < 0 {
-				return nil, trace.Place{File: in, Line: skipped + int32(h.Line)}.Fault("header", fmt.Sprintf("%q", table.Shown(h.Names)), "a column "+name)
+				at := trace.Place{File: in, Line: skipped + int32(h.Line)}
+				columns := fmt.Sprintf("%q", table.Shown(h.Names))
+				message := table.MissingColumn(name).Remedy("Add it to the header, which has %s.", columns)
+				return nil, at.Fault("header", columns, "a column "+name).Worded(message)
 			}
 		}
 		t.files[in] = layout{h, skipped + int32(h.LastLine), needed}
@@ -89,7 +93,7 @@ func (r *tableReader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.
 	c.cells, bad = c.header.Cells(line, c.cells)
 	switch {
 	case bad != nil:
-		return at.Fault("", bad.Found, bad.Want)
+		return at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
 	case len(c.cells) == 0:
 		return trace.ErrNoRow
 	case table.IsTotal(c.cells):
@@ -138,10 +142,13 @@ func (c *Cells) Text(column string) string {
 	return table.UnescapeFormula(c.cells[i])
 }
 
-// Fail records that want was expected in a column.
-func (c *Cells) Fail(column, want string) {
+// Fail records an invalid value in a column.
+func (c *Cells) Fail(column, want string) { c.refuse(column, want, nil) }
+
+// refuse is [Cells.Fail] with a message, which may be nil.
+func (c *Cells) refuse(column, want string, message *usererr.Error) {
 	if c.fault == nil {
-		c.fault = c.at.Fault(column, strconv.Quote(c.Text(column)), want)
+		c.fault = c.at.Fault(column, strconv.Quote(c.Text(column)), want).Worded(message)
 	}
 }
 
@@ -156,7 +163,7 @@ func (c *Cells) Count(column string) int32 {
 	}
 	n, ok := c.header.Whole(c.Text(column), c.index[column])
 	if !ok || n < 0 || n > math.MaxInt32 {
-		c.Fail(column, "a whole number from 0 to 2147483647")
+		c.Fail(column, "a whole number from 0 to 2,147,483,647")
 		return 0
 	}
 	return int32(n)
@@ -169,10 +176,10 @@ func (c *Cells) Time(column string, unitMs float64) float64 {
 	}
 	v, ok := c.header.Number(c.Text(column))
 	if c.header.Ambiguous(c.Text(column), c.index[column]) {
-		c.Fail(column, "a time without a thousands separator: the table does not show its decimal mark")
+		c.refuse(column, table.WantUnambiguous, table.AmbiguousNumber(c.Text(column)))
 	}
 	if !ok || v < 0 || v*unitMs > trace.MaxMs {
-		c.Fail(column, "a time, 0 or more")
+		c.Fail(column, "a time of 0 or more")
 	}
 	return jsonrow.Micros(v * unitMs)
 }

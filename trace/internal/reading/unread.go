@@ -237,7 +237,7 @@ func (u *Unread) add(name string) *unreadField {
 
 // Notes returns the doubts about a trace of a format. A field with one model throughout raises none.
 // pick says how to read the rows of one model.
-func (u *Unread) Notes(format, pick string) (notes []string) {
+func (u *Unread) Notes(format, pick string) (notes []trace.Note) {
 	var fields, work []string
 	sampled := false
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
@@ -249,13 +249,14 @@ func (u *Unread) Notes(format, pick string) (notes []string) {
 		case f.fits:
 			fields = append(fields, fmt.Sprintf("%s looks like %v", name, f.look))
 		case len(models) > 1 && notes == nil && u.Sampled:
-			notes = []string{SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pick}
+			notes = []trace.Note{{Text: SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pick}}
 		case len(models) > 1 && notes == nil:
-			notes = []string{SeveralModels + models.String() + "; " + pick}
+			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pick}}
 		}
 	}
 	if fields != nil {
-		notes = append(notes, fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(fields, ", ")))
+		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(fields, ", "))
+		notes = append(notes, trace.Note{Text: text})
 	}
 	if work != nil {
 		notes = append(notes, WorkNote(work, sampled))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // workLooks match the words of the names of fields that change the work of a row, and that no reader models.
@@ -58,12 +59,12 @@ func (l Look) changesWork(value string) bool {
 }
 
 // WorkNote words the doubt about fields that change the work. Each of doubts says what one looks like.
-func WorkNote(doubts []string, sampled bool) string {
-	effect := "each row runs as one text request with its counts, so the real load may differ"
+func WorkNote(doubts []string, sampled bool) trace.Note {
+	text := Brief(doubts, ", ") + ", which is not modelled: "
 	if sampled {
-		effect = "each row runs once, " + multiplyLoad
+		return trace.Note{Text: text + "each row runs once, " + multiplyLoad.Text, Advice: multiplyLoad}
 	}
-	return Brief(doubts, ", ") + ", which is not modelled: " + effect
+	return trace.Note{Text: text + "each row runs as one text request with its counts, so the real load may differ"}
 }
 
-var multiplyLoad = advice.Declare("arrival.scale", "so multiply the load with --scale")
+var multiplyLoad = advice.On("arrival.scale", "so multiply the load with --scale")

@@ -58,7 +58,7 @@ func Read(v jsonrow.Value) *Message {
 	case content.IsList():
 		List(content)
 	case content.Exists() || m.Role != Assistant:
-		content.Fail("text in quotes, or a list of parts")
+		content.Fail("text in quotes or a list of parts")
 	}
 	return m
 }

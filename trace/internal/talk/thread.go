@@ -64,7 +64,7 @@ func Header(format, unit, prompts string) trace.Header {
 // user's setting.
 func OutputLength(p *reading.Pass, stated int32, o reading.Options) int32 {
 	if stated == 0 && o.OutputTokens == 0 {
-		p.Note("calls without an output or a token limit, " + giveOutput)
+		p.NoteWithAdvice("calls without an output or a token limit, "+giveOutput.Text, giveOutput)
 	}
 	return cmp.Or(stated, int32(o.OutputTokens))
 }
@@ -77,4 +77,4 @@ func Limit(v jsonrow.Value) (tokens int32) {
 	return tokens
 }
 
-var giveOutput = advice.Declare("trace.output_tokens", "which need --output-tokens to run")
+var giveOutput = advice.On("trace.output_tokens", "which need --output-tokens to run")

@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
@@ -33,7 +35,8 @@ func Index(rows []Row, field string) (map[string]int32, error) {
 	for i := range rows {
 		id := rows[i].Node.ID
 		if other, ok := index[id]; ok {
-			return nil, rows[i].At.Fault(field, strconv.Quote(id), fmt.Sprintf("a unique id: line %d has it too", rows[other].At.Line))
+			message := jsonrow.RepeatedID(id, fmt.Sprintf("line %d", rows[other].At.Line))
+			return nil, rows[i].At.Fault(field, strconv.Quote(id), "a unique id").Worded(message)
 		}
 		index[id] = int32(i)
 	}
@@ -54,7 +57,8 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 		for k, id := range r.Sources {
 			from, ok := index[id]
 			if !ok {
-				return r.At.Fault(field, strconv.Quote(id), "the id of a request of the same task")
+				message := usererr.New("%s names %q, but no request of the same task has that id", usererr.This, id)
+				return r.At.Fault(field, strconv.Quote(id), "the id of a request of the same task").Worded(message)
 			}
 			r.Node.After[k].From = from
 		}
@@ -75,7 +79,8 @@ func Sort(t *trace.Task, field string, at func(node int32) trace.Place) error {
 	var visit func(i int32) error
 	visit = func(i int32) error {
 		if rank[i] == onPath {
-			return at(i).Fault(field, cycle(t, path[slices.Index(path, i):]), "no cycle")
+			chain := cycle(t, path[slices.Index(path, i):])
+			return at(i).Fault(field, chain, "no cycle").Worded(jsonrow.Cycle(chain))
 		}
 		if rank[i] != unseen {
 			return nil

@@ -110,7 +110,7 @@ func (o *Owner) Keep(n *trace.Node, keep int) bool {
 }
 
 // WantShorter is the Want text for a fault when [Owner.Keep] fails.
-const WantShorter = "a context of at most 2147483647 tokens"
+const WantShorter = "small enough for a context of at most 2,147,483,647 tokens"
 
 // Call adds the owner's next call and returns it, valid until the next node is added. Its
 // recorded times give the pause before it. A call without an id is named SESSION:TURN.

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -45,7 +46,8 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 
 func begin(p *reading.Pass, v jsonrow.Value) bool {
 	if !v.Get("schema").Exists() {
-		v.Get("schema").Fail("a header line with the schema " + Schema)
+		message := usererr.New("the file does not begin with a header").Remedy("Add a first line whose schema is %s.", Schema)
+		v.Get("schema").Refuse("nothing", "a header line with the schema "+Schema, message)
 	}
 	v.Get("schema").Word(Schema)
 	v.Get("version").Word("2")
@@ -94,7 +96,9 @@ func (s *plays) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
 	if first, ok := s.first[r.Task]; !ok {
 		s.first[r.Task], s.order = own, append(s.order, own)
 	} else if first.value != own.value {
-		field.Fail(fmt.Sprintf("%v, as in line %d of the same play", first, first.at.Line))
+		message := usererr.New("%s must be the same in all rows of a play, but line %d has %v and this one has %v",
+			usererr.This, first.at.Line, first, own)
+		field.Refuse(field.Excerpt(), first.String(), message)
 	}
 	return nil
 }
@@ -113,7 +117,9 @@ func (s *plays) check() error {
 	slices.SortStableFunc(s.order, func(a, b ordinal) int { return cmp.Compare(a.value, b.value) })
 	for i, o := range s.order {
 		if s.order[len(s.order)-1].value >= 0 && int(o.value) != i {
-			return &trace.Refusal{Faults: []*trace.Fault{o.at.Fault("source_play_ordinal", o.String(), "plays numbered from 0 without gaps or repeats")}}
+			message := usererr.New("%s must number the plays from 0 without gaps or repeats, but this play has %v", usererr.This, o)
+			fault := o.at.Fault("source_play_ordinal", o.String(), "plays numbered from 0 without gaps or repeats")
+			return &trace.Refusal{Faults: []*trace.Fault{fault.Worded(message)}}
 		}
 	}
 	return nil

@@ -17,7 +17,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -27,6 +26,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -140,7 +140,8 @@ func (l *log) read(inputs []*trace.Input, d dialect) (trace.Trace, error) {
 		if len(inputs) > 1 {
 			where += " and " + human.Plural(len(inputs)-1, "other file")
 		}
-		return nil, fmt.Errorf("%s: %w: no model call with token counts in %s", where, trace.ErrNoRequests, human.Plural(l.report.Rows, "row"))
+		return nil, usererr.New("the log has %w", trace.ErrNoRequests).
+			Because("there is no model call with token counts in its %s", human.Plural(l.report.Rows, "row")).At(where)
 	}
 	l.remarks()
 	return newTrace(rows.Header(), l.report, sessions), nil
@@ -169,8 +170,10 @@ func (l *log) Parse(line []byte, at trace.Place, _ *struct{}, _ *trace.Slab) err
 func (l *log) row(line []byte) *trace.Fault {
 	v := l.tree.Parse(line)
 	if faults := l.tree.Faults(); len(faults) > 0 {
-		fault := l.at.Fault(faults[0].Field, "broken JSON", faults[0].Want) // an excerpt could show a prompt
-		if json.Valid(line) {                                               // it is whole, but in another encoding or too deep
+		broken := faults[0]
+		broken.Value = "other text" // an excerpt could show a prompt
+		fault := l.at.Fault(broken.Field, "broken JSON", broken.Want).Worded(broken.Wording())
+		if json.Valid(line) { // it is whole, but in another encoding or too deep
 			return fault
 		}
 		l.torn.add(fault)
@@ -184,7 +187,7 @@ func (l *log) row(line []byte) *trace.Fault {
 		}
 	}
 	if faults := l.tree.Faults(); len(faults) > 0 {
-		return l.at.Fault(faults[0].Field, faults[0].Value, faults[0].Want)
+		return l.at.Fault(faults[0].Field, faults[0].Value, faults[0].Want).Worded(faults[0].Wording())
 	}
 	return nil
 }
@@ -339,7 +342,9 @@ func (l *log) remarks() {
 	}
 	l.remark(rows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
 	l.warn(l.unknownUsage, "row", " of an unknown type with token counts: calls may be missing")
-	l.report.Notes = append(l.report.Notes, l.unread.Notes(l.format, reading.SplitByModel)...)
+	for _, note := range l.unread.Notes(l.format, reading.SplitByModel) {
+		l.report.AddNote(note)
+	}
 	l.remark(l.torn.last, "half-written last line", " skipped")
 	l.remark(l.compactions, "compaction", ": a call that wrote a summary counts only if the log has its usage")
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -102,11 +103,13 @@ func (s *corpus) parse(p *reading.Pass, v jsonrow.Value, c *conversation) error 
 	c.at, c.id = p.At, cmp.Or(c.id, p.RowName())
 	for _, child := range c.children() {
 		if s.sessions[child] == nil {
-			return p.At.Fault("forks or spawns", strconv.Quote(child), "the session_id of a row, in the format "+DAG)
+			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id", child, DAG)
+			return p.At.Fault("forks or spawns", strconv.Quote(child), "the session_id of a row").Worded(message)
 		}
 	}
 	if s.sessions != nil && s.first.Unique(p, c.id) != c.id {
-		v.Get("session_id").Fail("a unique id")
+		id := v.Get("session_id")
+		id.Refuse(id.Excerpt(), "a unique id", jsonrow.RepeatedID(c.id, "an earlier row"))
 	}
 	if v.Opt("think_time_sigma").Exists() {
 		p.Note("orchestrators with random think times, replayed with the median")
@@ -115,7 +118,8 @@ func (s *corpus) parse(p *reading.Pass, v jsonrow.Value, c *conversation) error 
 		return nil
 	}
 	if path := s.path(c, c.id, map[string]bool{}); path != "" {
-		return p.At.Fault("forks or spawns", strconv.Quote(c.id)+path, "no cycle")
+		chain := strconv.Quote(c.id) + path
+		return p.At.Fault("forks or spawns", chain, "no cycle").Worded(jsonrow.Cycle(chain))
 	}
 	return trace.LeaveOut("child")
 }

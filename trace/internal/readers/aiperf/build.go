@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 	"github.com/reprise-sim/reprise/trace/internal/talk"
@@ -48,7 +50,8 @@ func (s *corpus) build(p *reading.Pass, rows []conversation, t *trace.Task) erro
 	b := builder{corpus: s, pass: p, task: t, line: c.at.Line, runs: map[string]int{}, running: map[string]bool{}}
 	b.session(&c, c.id, history{}, nil)
 	if b.full() {
-		return c.at.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes))
+		message := usererr.New("the session %q and those that it starts exceed the limit of %s calls", c.id, human.Count(maxNodes))
+		return c.at.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).Worded(message)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 	"github.com/reprise-sim/reprise/trace/internal/talk"
@@ -22,7 +23,7 @@ func read(v jsonrow.Value) conversation {
 			c.mode = cmp.Or(c.mode, reading.WholeTurns)
 		}
 	case len(turns) == 0:
-		v.Get("turns").Fail("at least one turn")
+		v.Get("turns").Fail("a list of at least one turn")
 	}
 	for i, t := range turns {
 		c.turns = append(c.turns, readTurn(t))
@@ -67,7 +68,9 @@ func readBranches(v jsonrow.Value, turn, turns int) (all []branch) {
 			child, background = fork.Get("child"), fork.Opt("background").Bool()
 		}
 		if !background && turn+1 < turns {
-			fork.Fail("a background fork: a foreground fork ends its parent, which has more turns")
+			message := usererr.New("%s is the foreground fork %s, which ends its parent, but more turns follow", usererr.This, fork.Excerpt()).
+				Remedy(`Move the fork to the last turn, or write it as {"child": "NAME", "background": true}.`)
+			fork.Refuse(fork.Excerpt(), "a background fork", message)
 		}
 		all = append(all, branch{child: child.Name(), fork: true})
 	}
@@ -96,7 +99,7 @@ func readRounds(v jsonrow.Value) (all []round) {
 	for _, r := range rounds {
 		children := reading.Texts(r.Get("spawns"))
 		if len(children) == 0 {
-			r.Get("spawns").Fail("at least one session")
+			r.Get("spawns").Fail("a list of at least one session")
 		}
 		all = append(all, round{thinkMs, children})
 		thinkMs = reading.Known(r.Opt("think_time_ms").Millis(), usual)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/flat"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -98,11 +99,12 @@ func (w *dagWriter) turn(n *trace.Node, earlier map[string]*dagTurn) (*dagTurn, 
 		Tools, Reply     json.RawMessage
 	}
 	if n.Details == nil || json.Unmarshal(n.Details.Messages, &text) != nil || text.API != "chat" {
-		return nil, fmt.Errorf("node %s: messages: %s needs messages of OpenAI's chat API; --to %s writes lengths", n.ID, DAG, Name)
+		return nil, usererr.New("the format %s needs messages of OpenAI's chat API, but node %s has none", DAG, n.ID).
+			Remedy("Use --to %s, which writes lengths.", Name)
 	}
 	base := cmp.Or(earlier[text.Extends], &dagTurn{})
 	if text.Keep < 0 || text.Keep > len(base.prompt) {
-		return nil, fmt.Errorf("node %s: messages.keep: found %d, expected 0 to %d", n.ID, text.Keep, len(base.prompt))
+		return nil, usererr.Invalid("messages.keep", text.Keep, fmt.Sprintf("from 0 to %d", len(base.prompt))).At("node " + n.ID)
 	}
 	t := &dagTurn{
 		Tools: base.Tools, Model: n.Details.Model, MaxTokens: n.OutputTokens, system: base.system,

@@ -23,9 +23,9 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 
 func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 	turns := int(v.Get("num_turns").Count())
-	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(turns, "num_turns")...)
-	outputs := append(v.Get("assistant_response_length").ListOf(turns, "num_turns"), v.Get("final_assistant_response_length"))
-	tools := v.Get("tool_call_latency").ListOf(turns, "num_turns")
+	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(turns, "as num_turns says")...)
+	outputs := append(v.Get("assistant_response_length").ListOf(turns, "as num_turns says"), v.Get("final_assistant_response_length"))
+	tools := v.Get("tool_call_latency").ListOf(turns, "as num_turns says")
 	inputs[0].Int(1, math.MaxInt32)
 	if p.Failed() {
 		return nil

@@ -100,7 +100,7 @@ func build(p *reading.Pass, rows []row, t *trace.Task) error {
 		return nil
 	}
 	if first.delayMs > 0 {
-		return first.at.Fault("delay", fmt.Sprint(first.delayMs), "none on the first turn of a session")
+		return reading.DelayOnFirstTurn(first.at, first.delayMs)
 	}
 	o, mode := weave.Start(p, t, first.call.Session, first.startMs), ""
 	for i, r := range rows {

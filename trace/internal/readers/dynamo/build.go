@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 	"github.com/reprise-sim/reprise/trace/internal/weave"
@@ -37,7 +38,9 @@ func build(p *reading.Pass, events []event, t *trace.Task) error {
 	y := play{t, map[string]*session{}, map[string]*event{}}
 	sessions := y.group(events)
 	if len(sessions) == 0 {
-		return events[0].at.Fault("event_type", "only tools", "a request in the session")
+		message := usererr.New("the session has only tools as its event_type, and no request").
+			Remedy("Add the session's requests, or remove its tool events.")
+		return events[0].at.Fault("event_type", "only tools", "a request in the session").Worded(message)
 	}
 	first := sessions[0].requests[0]
 	root := weave.Start(p, t, "dynamo-play:"+first.call.ID, first.startMs)

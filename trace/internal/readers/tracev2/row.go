@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -50,7 +51,7 @@ func parse(p *reading.Pass, c *reading.Cells, r *row) error {
 	if r.group != "" {
 		r.prefix = c.Count("prefix_length")
 		if int(r.prefix)+int(n.InputTokens) > longestPrompt {
-			c.Fail("prefix_length", fmt.Sprintf("a prompt of at most %d tokens", longestPrompt))
+			c.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(longestPrompt)+" tokens")
 		}
 	}
 	n.Session, n.Priority = c.Text("session_id"), c.Count("vllm_priority")

@@ -5,7 +5,6 @@ package tracev2
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -83,11 +83,11 @@ func (h *header) separate(inputs []*trace.Input) (tables []*trace.Input, err err
 		}
 		switch err := yaml.Unmarshal(textfile.YAML(head), h); {
 		case err != nil:
-			return nil, fmt.Errorf("%s: %s", in.Name(), yaml.FormatError(err, false, false))
+			return nil, usererr.New("the TraceV2 header cannot be read: %s", yaml.FormatError(err, false, false)).At(in.Name())
 		case !slices.Contains([]string{"", "us", "microseconds"}, h.Unit):
-			return nil, fmt.Errorf("%s: time_unit: found %q, expected microseconds", in.Name(), h.Unit)
+			return nil, usererr.Invalid("time_unit", h.Unit, "microseconds").At(in.Name())
 		case h.Growth != "" && h.Growth != "accumulate":
-			return nil, fmt.Errorf("%s: session_context_growth: found %q, expected accumulate or nothing", in.Name(), h.Growth)
+			return nil, usererr.Invalid("session_context_growth", h.Growth, "accumulate or left out").At(in.Name())
 		}
 	}
 	return tables, nil
@@ -115,7 +115,8 @@ func (h *header) withPartner(inputs []*trace.Input, needTable bool) ([]*trace.In
 		}
 	}
 	if needTable {
-		return nil, fmt.Errorf("%s: a TraceV2 header, expected its rows in %s.csv or as a second file", inputs[0].Name(), dir+name)
+		return nil, usererr.New("%s is a TraceV2 header without its table of rows", inputs[0].Name()).
+			Remedy("Put the rows in %s.csv, or name their file as well.", dir+name)
 	}
 	return inputs, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -55,7 +55,8 @@ func newWriter(out flat.Output, h trace.Header) *writer {
 func Create(path string, h trace.Header) (trace.Sink, error) {
 	headerPath := stem(path) + ".yaml"
 	if old, err := os.ReadFile(headerPath); headerPath == path || err == nil && !isHeader(old) {
-		return nil, fmt.Errorf("%s: the TraceV2 header needs this name: want another NAME.csv for the table", headerPath)
+		return nil, usererr.New("the TraceV2 header needs the name %s, which is taken", headerPath).
+			Remedy("Choose another NAME.csv for the table.")
 	}
 	out, err := linefile.Create(path)
 	if err != nil {

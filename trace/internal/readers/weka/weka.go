@@ -25,9 +25,9 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		Reading: trace.Reading{Unit: "s", Origin: "start of each conversation", Prompts: trace.PromptsWhole}}
 	t, err := reading.Tasks(h, parse).Open(inputs, o)
 	if err == nil && t.Report().Tasks > 1 {
-		note := "all conversations start at 0; " + keepActive
+		note := "all conversations start at 0; " + keepActive.Text
 		r := t.Report()
-		r.AddNote(trace.Note{Text: note, OnArrivals: true})
+		r.AddNote(trace.Note{Text: note, Advice: keepActive, OnArrivals: true})
 	}
 	return t, err
 }
@@ -115,4 +115,4 @@ func (c conversation) subAgent(parent *weave.Owner, e jsonrow.Value, atMs float6
 	}
 }
 
-var keepActive = advice.Declare("arrival.users", "--users N keeps a number of them active")
+var keepActive = advice.On("arrival.users", "--users N keeps a number of them active")

@@ -1,0 +1,94 @@
+package jsonrow
+
+import (
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// Fault describes an error in a row.
+type Fault struct {
+	Field string // path of the field, "" for the row as a whole
+	Value string // the value found, truncated if long
+	Want  string // the expected value
+
+	kind    faultKind
+	wording *usererr.Error // of a fault that a reader has worded
+}
+
+// faultKind selects the sentence of a fault. That is made only on demand, because readers also scan text that
+// need not be JSON.
+type faultKind uint8
+
+const (
+	badValue faultKind = iota
+	badItem
+	missingField
+	repeatedField
+	badSyntax
+	cutOff
+	trailingComma
+	trailingText
+	tooDeep
+)
+
+// blameItem says that an invalid value is an item of the field's list.
+func (f *Fault) blameItem() {
+	if f.kind == badValue {
+		f.kind = badItem
+	}
+}
+
+// Wording returns the message of the fault, in which [usererr.This] stands for the field. It is nil for an invalid
+// value, which Value and Want describe.
+func (f *Fault) Wording() *usererr.Error {
+	position := ""
+	if f.Field != "" {
+		position = " near " + human.Printable(f.Field)
+	}
+
+	switch f.kind {
+	case badItem:
+		return usererr.Invalid(usererr.Words("an item of %s", usererr.This), usererr.Words("%s", f.Value), f.Want)
+	case missingField:
+		return usererr.Missing(usererr.This).Remedy("Add %s, which must be %s.", usererr.This, f.Want)
+	case repeatedField:
+		return usererr.New("%s repeats a field that the row already has, with the value %s", usererr.This, f.Value).
+			Remedy("Give each field once, under one of its names.")
+	case badSyntax:
+		return usererr.New("the JSON is broken%s, where it has %s in place of %s", position, f.Value, f.Want)
+	case cutOff:
+		return usererr.New("the JSON ends too early%s, where %s must follow", position, f.Want)
+	case trailingComma:
+		return usererr.New("the JSON is broken%s, where it has %s", position, f.Value).
+			Remedy("Remove the comma after the last item.")
+	case trailingText:
+		return usererr.New("the row continues after its JSON object with %s", f.Value).
+			Remedy("Write one object on each line.")
+	case tooDeep:
+		return usererr.New("the JSON is nested too deeply%s", position)
+	default:
+		return f.wording
+	}
+}
+
+// WrongLength words a list whose length differs from the one that another field sets, as the reason says.
+func WrongLength(length int, noun string, neededLength int, reason string) *usererr.Error {
+	return usererr.New("%s has %s, but needs %d, %s", usererr.This, human.Plural(length, noun), neededLength, reason)
+}
+
+// WrongBlockCount words a list of block ids that does not fit its prompt. cover is "started" or "full".
+func WrongBlockCount[N int | int64](numIDs int, promptTokens int32, numBlocks N, cover string, blockSize N) *usererr.Error {
+	return usererr.New("%s has %s, but a prompt of %s needs %d, one for each %s block of %d tokens",
+		usererr.This, human.Plural(numIDs, "id"), human.Plural(promptTokens, "token"), numBlocks, cover, blockSize)
+}
+
+// RepeatedID words an id that an earlier row has. firstUse names that row.
+func RepeatedID(id, firstUse string) *usererr.Error {
+	return usererr.New("%s must be unique, but %s has %q too", usererr.This, firstUse, id)
+}
+
+// Cycle words dependencies that lead back to their start, as the chain shows.
+func Cycle(chain string) *usererr.Error {
+	return usererr.New("the links in %s form a cycle: %s", usererr.This, human.Printable(chain)).
+		Remedy("Remove one link of the cycle.")
+}
