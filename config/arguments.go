@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -19,10 +19,12 @@ func (s *Sources) AddFiles(paths ...string) error {
 		switch {
 		case !isConfiguration(path), isPipe(path) && slices.ContainsFunc(paths, isStoredConfiguration):
 			s.Trace = append(s.Trace, path)
-		case s.File != "" && isPipe(path):
-			return fmt.Errorf("%s: a second configuration after %s: want one; %s", path, s.File, pipeAdvice)
 		case s.File != "":
-			return fmt.Errorf("%s: a second configuration after %s: want one", path, s.File)
+			err := usererr.New("only one configuration can be given, but both %s and %s are read as one", s.File, path)
+			if isPipe(path) {
+				return err.Remedy(pipeAdvice)
+			}
+			return err.Remedy("Merge them or remove one. If one is a trace, put --trace before it.")
 		default:
 			s.File = path
 		}
@@ -31,7 +33,7 @@ func (s *Sources) AddFiles(paths ...string) error {
 }
 
 // pipeAdvice follows the refusal of a pipe that may hold a trace.
-const pipeAdvice = "a pipe is read as a configuration, so put --trace before one that holds a trace"
+const pipeAdvice = "Put --trace before a pipe that holds a trace, since a pipe is otherwise read as a configuration."
 
 // isPipe reports whether path names something that can be read only once.
 func isPipe(path string) bool {

@@ -1,9 +1,7 @@
 package config
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -37,11 +35,14 @@ func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
 	}
 	key, where := poolKey(p.Role, scalingKey), filepath.Base(r.where(a.At)) // results do not depend on the folder
 	if why != nil {
-		r.note(key, "%s", fixedFleetNote(where, why))
+		r.note(key, fixedFleetNote, where, why, describeScaling)
 		return
 	}
 
-	remedy := cmp.Or(when(a.NeedsOverrides, describeScaling), followAutoscaler)
+	remedy := followAutoscaler
+	if a.NeedsOverrides {
+		remedy = describeScaling
+	}
 	r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", where, remedy)
 	k := &r.c.Cluster
 	ownPools := p.Role == "" && (k.Buckets != nil || k.paired())
@@ -58,10 +59,8 @@ func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
 	}
 }
 
-// fixedFleetNote says why the autoscaler at some place of the files is not simulated.
-func fixedFleetNote(where string, why error) string {
-	return fmt.Sprintf("An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s.", where, why, describeScaling)
-}
+// fixedFleetNote says why the autoscaler at some place of the files is not simulated, and gives advice.
+const fixedFleetNote = "An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s."
 
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
 func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }

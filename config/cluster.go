@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
@@ -72,7 +73,7 @@ func (c *Cluster) resolve() error {
 	p.Under("global_router", c.GlobalRouter.Validate())
 	p.Under("meta_store", c.MetaStore.Validate())
 	p.Under("cache", c.Cache.Validate())
-	p.Check(c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject, "on_unroutable", c.OnUnroutable, "one of refuse, reject")
+	p.Check(c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject, "on_unroutable", c.OnUnroutable, "refuse or reject")
 	return p.Err()
 }
 
@@ -82,7 +83,9 @@ func (c *Config) checkCluster(derived bool) error {
 	var p setting.Problems
 	p.Add(c.checkFleet())
 	if k := &c.Cluster; k.Buckets != nil && k.NumInstances != nil {
-		p.Check(false, "cluster.num_instances", *k.NumInstances, "null, or cluster.buckets"+c.where("cluster.buckets")+" null: set only one of the two")
+		conflict := usererr.Conflict(usererr.This, usererr.Key("cluster.buckets")).
+			Remedy("Set num_instances in each bucket instead, as in %s", usererr.Key("cluster.buckets.0.num_instances").To(*k.NumInstances))
+		p.Add(invalid.Setting(countKey, *k.NumInstances, conflict))
 	}
 	c.resolveTopology(&p)
 	errs, pools := []error{p.Err()}, c.pools()
@@ -100,6 +103,7 @@ func (c *Config) checkCluster(derived bool) error {
 
 // checkTiers reports cache tiers that the engine's settings rule out.
 func (p *pool) checkTiers(derived bool) error {
+	const holdsBlock = "0 or large enough for one KV block"
 	var problems setting.Problems
 	cache := &p.Cluster.Cache
 	sizeKey, size := "cluster.cache.l1_blocks", float64(cache.L1Blocks)
@@ -109,12 +113,12 @@ func (p *pool) checkTiers(derived bool) error {
 		sizeKey, size = "cluster.cache.l1_ratio", cache.L1Ratio
 	}
 	if cache.Host() && p.Engine.KVCacheBytesPerToken != nil {
-		problems.Check(p.hostBlocks() != 0, sizeKey, size, "0, or room for at least one block")
+		problems.Check(p.hostBlocks() != 0, sizeKey, size, holdsBlock)
 	}
 	storeKey, storeSize := p.storeSize()
 	if cache.Store.On() && p.Engine.KVCacheBytesPerToken != nil && p.job != metrics.DecodePool {
 		own, perInstance := run.StoreBlocks(p.deployment(), cache.Store)
-		problems.Check(!(own+perInstance < 1), storeKey, storeSize, "0, or room for at least one block")
+		problems.Check(!(own+perInstance < 1), storeKey, storeSize, holdsBlock)
 	}
 	for _, tier := range []struct {
 		on    bool
@@ -125,24 +129,16 @@ func (p *pool) checkTiers(derived bool) error {
 		{cache.Store.On() && p.job != metrics.DecodePool, storeKey, storeSize},
 		{p.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(p.Cluster.Cache.RemoteGBps)},
 	} {
-		if tier.on {
-			problems.Check(!derived || p.Engine.KVCacheBytesPerToken != nil, tier.field, tier.value, "0, or engine.kv_cache_bytes_per_token: the time to load a block depends on its bytes")
-			problems.Check(p.Engine.EnablePrefixCaching || p.job == metrics.DecodePool, tier.field, tier.value, "0, or engine.enable_prefix_caching true: a tier holds prefixes")
+		if tier.on && derived && p.Engine.KVCacheBytesPerToken == nil {
+			problems.Add(invalid.Setting(tier.field, tier.value, needsTokenBytes("the time to load a block depends on it")))
+		}
+		if tier.on && !p.Engine.EnablePrefixCaching && p.job != metrics.DecodePool {
+			needs := usererr.Needs(usererr.This, "prefix caching").Because("a cache tier holds only prefixes").
+				Remedy("Use %s, or remove %s.", usererr.Key(p.keyOf("engine.enable_prefix_caching")).To(true), usererr.This)
+			problems.Add(invalid.Setting(tier.field, tier.value, needs))
 		}
 	}
 	return problems.Err()
-}
-
-// where returns the place where a key was set, or "".
-func (c *Config) where(key string) string {
-	if c.reading == nil {
-		return ""
-	}
-	o, ok := c.reading.Written(key)
-	if !ok || o.At == "" {
-		return ""
-	}
-	return fmt.Sprintf(" (at %s)", o.At)
 }
 
 // ranges returns the buckets in id order. By default one bucket covers all lengths.
@@ -159,7 +155,7 @@ func (c *Config) checkFleet() error {
 	var p setting.Problems
 	price := func(key string, usd *float64) {
 		if usd != nil {
-			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd, "a price from 0 to 1e9, or null")
+			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd, "from 0 to 1,000,000,000 US dollars per GPU-hour")
 		}
 	}
 	price("cluster", c.Cluster.USDPerGPUHour)

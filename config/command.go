@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -49,6 +50,19 @@ type serverFacts struct {
 	Cache   *deploy.Observed `json:"kv_cache,omitempty"`
 	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
 	Overridden []string `json:"overridden,omitempty"`
+	// AdviceByNote has the advice in the notes of the command. Copies of a configuration share the map.
+	AdviceByNote map[string]advice.Advice `json:"advice,omitempty"`
+}
+
+// wordNote returns the text of a note, and remembers the advice among its arguments.
+func (f *serverFacts) wordNote(format string, args ...any) string {
+	note := fmt.Sprintf(format, args...)
+	if noteAdvice := advice.Among(args...); noteAdvice.Text != "" {
+		adviceByNote := map[string]advice.Advice{note: noteAdvice}
+		maps.Copy(adviceByNote, f.AdviceByNote)
+		f.AdviceByNote = adviceByNote
+	}
+	return note
 }
 
 // storedServers is [rundir.ServerCommand].Servers.
@@ -63,6 +77,11 @@ func (s servers) stored() *rundir.ServerCommand {
 	if record != nil && s.Engine != "" {
 		facts := s.serverFacts
 		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Where(s.command.Keys, s.isOverridden)))
+
+		notes := slices.Concat(slices.Collect(maps.Values(record.Notes))...)
+		facts.AdviceByNote = maps.Clone(facts.AdviceByNote)
+		maps.DeleteFunc(facts.AdviceByNote, func(note string, _ advice.Advice) bool { return !slices.Contains(notes, note) })
+
 		record.Servers, _ = json.Marshal(storedServers{facts, s.fleet}) // texts and finite numbers
 	}
 	return record
@@ -107,11 +126,13 @@ func (s servers) apply(given *Sources) error {
 	flag, apply := commandFlag, s.applyCommand
 	switch deployed := len(given.Deployments) > 0; {
 	case deployed && given.ServerCommand != "":
-		return fmt.Errorf("%s and %s: want one of the two", deploymentFlag, commandFlag)
+		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).Because("both describe the servers").
+			Remedy("Remove one of them.")
 	case deployed:
 		flag, apply = deploymentFlag, s.applyDeployment
 	case given.Workload != "":
-		return fmt.Errorf("--workload: want %s as well", deploymentFlag)
+		return usererr.Needs("--workload", deploymentFlag).Because("it names one of the servers in that file").
+			Remedy("Add %s FILE, or remove --workload. A trace file needs no flag.", deploymentFlag)
 	case given.ServerCommand == "":
 		return nil
 	}
@@ -235,12 +256,13 @@ func (s servers) blameUnreadFlags(err error) error {
 	if len(names) == 0 {
 		return err
 	}
-	hint := "; the real server may need less, because these flags are not modelled: " + strings.Join(names, ", ")
+	unreadFlags := strings.Join(names, ", ")
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if short, ok := errors.AsType[*capacity.Shortage](e); ok {
-			e.Want += hint
-			short.Text += hint // a search reports only the cause
+			e.Wording = e.Message().Remedy("Check whether the real server needs less, because these flags are not modelled: %s.", unreadFlags)
+			// A search reports only the cause.
+			short.Text += "; the real server may need less, because these flags are not modelled: " + unreadFlags
 		}
 		p.Add(e)
 	}
@@ -317,7 +339,7 @@ func (s servers) findings(pools []*pool) (found metrics.Findings) {
 			if slices.Contains(s.command.Routine, note) {
 				weight = metrics.Note
 			}
-			found.AddAtMost(weight, "deployment_reading", "%s", note)
+			found.Join(metrics.Finding{Code: "deployment_reading", Text: note, Advice: s.AdviceByNote[note]}.AtMost(weight))
 		}
 	}
 	if n := s.command.Replicas; n > 1 && n != instances && !s.countSearched() {

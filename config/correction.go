@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/rundir"
@@ -126,11 +126,13 @@ func (c *Config) readCorrection(path string) *description {
 	err = cmp.Or(err, d.text.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
-			err = cmp.Or(err, fmt.Errorf("%q: want a key that describes a server", key))
+			err = cmp.Or[error](err, usererr.New("the key %q does not describe a server", key))
 		}
 	}
 	if err != nil {
-		c.reading.Check(&setting.Error{Field: "latency.path", Cause: fmt.Errorf("%s: description: %w", path, err)})
+		damaged := usererr.New("the description of the servers in %s is invalid (%w)", path, err).
+			Remedy("Write the file again with reprise fit.")
+		c.reading.Check(&setting.Error{Field: "latency.path", Cause: damaged})
 		return &description{}
 	}
 	d.keys = stored.Keys

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	gpus "github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -95,8 +95,10 @@ func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	described := gpu != "" && notInCatalogue != nil
 	for i, site := range d.Sites {
 		if site.Fraction != "" && !described {
-			return r.located(d.Pools[i].Command().Start(), fmt.Errorf("a server gets only a part of a GPU (%s), and parts are not modelled: "+
-				"want whole GPUs, "+describePart, site.Fraction))
+			err := usererr.New("a server gets only a part of a GPU (%s), but only whole GPUs are modelled", site.Fraction).
+				Remedy("Give the server whole GPUs.").
+				Advise("", "Or add --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part.")
+			return r.located(d.Pools[i].Command().Start(), err)
 		}
 	}
 	return nil
@@ -108,13 +110,14 @@ func (r *fleetReader) noteUnread(u *manifest.Unread) {
 		r.note("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", strings.Join(u.Limits, ", "))
 	}
 	if u.Timeouts != nil {
-		r.note("", "The run lets every request finish, but the files have a timeout: %s. "+countTimeouts+".", strings.Join(u.Timeouts, ", "))
+		r.note("", "The run lets every request finish, but the files have a timeout: %s. %s.", strings.Join(u.Timeouts, ", "), countTimeouts)
 	}
 	if u.Others != nil {
 		r.remark("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}
 	if u.Picker != "" {
-		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s only chooses the profile of llm_d, so the run does not have its weights and thresholds: "+describePicker+".", filepath.Base(u.Picker))
+		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s only chooses the profile of llm_d, so the run does not have its weights and thresholds: %s.",
+			filepath.Base(u.Picker), describePicker)
 	}
 }
 
@@ -124,7 +127,7 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 	for i, p := range d.Pools {
 		command := p.Command()
 		if d.Sites[i].GPU == "" && !r.final.namesGPU() {
-			r.miss(p.Role, servercmd.Gap{Key: gpuKey, Subject: "the GPU", Cause: "no node selector names one of the catalogue", Word: command.Start()})
+			r.miss(p.Role, servercmd.Gap{Key: gpuKey, Subject: "the GPU", Cause: "no node selector names a GPU of the catalogue", Word: command.Start()})
 		}
 		own, _ := r.c.modelOf(command)
 		name := cmp.Or(own, r.final.Latency.ModelName)
@@ -132,7 +135,7 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 			word := command.ModelWord()
 			cause := strconv.Quote(name) + ` is neither in "reprise catalog models" nor a checkpoint on this machine`
 			if why := modelname.NotCovered(name); why != "" {
-				cause = strconv.Quote(name) + ": " + why
+				cause = fmt.Sprintf("%q is not covered (%s)", name, why)
 			} else if hub.IsID(name) {
 				cause += " (to download it, run: reprise catalog add " + name + ")"
 			}
@@ -169,7 +172,8 @@ func (r *fleetReader) readVersion(i int, model *arch.Model) (defaults []servercm
 			rules = card.Deployment.Rules + " for the measured model"
 		}
 		if source != "" && !r.final.wrote(rulesKey) {
-			r.remark("", "The %s does not give the version of %s, so the run assumes the rules and defaults of %s: "+nameVersion+".", source, backend, rules)
+			r.remark("", "The %s does not give the version of %s, so the run assumes the rules and defaults of %s: %s.",
+				source, backend, rules, nameVersion)
 		}
 		return nil
 	}
@@ -219,5 +223,3 @@ func rulesFor(backend, version string) (rules string, exact bool) {
 	}
 	return rules, false
 }
-
-var describePart = advice.Declare("", "or --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part")

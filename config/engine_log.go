@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -16,17 +15,19 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 const checkpointKey = "latency.checkpoint_bytes"
 
-var countServers = advice.Declare(countKey, "give their number with --instances")
+var countServers = advice.On(countKey, "give their number with --instances")
 
 // applyLog sets the keys that an engine's log stands for, with the rank of a command.
 func (s servers) applyLog(given *Sources, path string) error {
 	if len(given.Deployments) > 1 || given.Workload != "" {
-		return errors.New("an engine's log describes its server alone: want no other file and no --workload beside it")
+		return usererr.Conflict("an engine's log", "another file or --workload").Because("it describes its server alone").
+			Remedy("Give only the log, or only the other files.")
 	}
 	log, err := enginelog.Open(path)
 	if err != nil {
@@ -34,11 +35,12 @@ func (s servers) applyLog(given *Sources, path string) error {
 	}
 	report := serverinfo.OfLog(log)
 	if !report.HasCommand() {
-		return fmt.Errorf("%s: the log lacks the start-up line with the server's arguments: want it from its start, or a manifest, or %s in its place", log.Name, commandFlag)
+		return usererr.New("the log lacks the start-up line with the server's arguments").At(log.Name).
+			Remedy("Give the log from its start, or use a manifest or %s in its place.", commandFlag)
 	}
 	command, _, err := servercmd.Logged(report)
 	if err != nil {
-		return fmt.Errorf("%s: the server's arguments: %w", log.Name, err)
+		return unreadableArguments(log.Name, err)
 	}
 	name := filepath.Base(log.Name)
 	r := s.newFleetReader(given, name, &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}}})

@@ -51,13 +51,13 @@ func keptPrice(c *Config) (found metrics.Findings) {
 
 // The advice in the notes on a deployment.
 var (
-	checkOrDescribe  = advice.Declare("latency.gpu", "check the GPU, --tp and the number formats, or give --server-command")
-	checkLayout      = advice.Declare("latency.gpu", "check the GPU, --tp and the number formats")
-	describeScaling  = advice.Declare("cluster.scaling", "describe it with cluster.scaling")
-	followAutoscaler = advice.Declare("cluster.num_instances", "without --instances and cluster.scaling it follows the autoscaler")
-	countTimeouts    = advice.Declare("sla.ttft_ms", "To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft")
-	describePicker   = advice.Declare("cluster.router.mode", "set them under cluster.router, or name the nearest --router")
-	nameVersion      = advice.Declare("engine.rules", "for an older one, set engine.rules")
-	giveOptions      = advice.Declare("", "Give yours with --set")
-	nameRouter       = advice.Declare("cluster.router.mode", "name yours with --router, or for recommend in a configuration file")
+	checkOrDescribe  = advice.On("latency.gpu", "check the GPU, --tp and the number formats, or give --server-command")
+	checkLayout      = advice.On("latency.gpu", "check the GPU, --tp and the number formats")
+	describeScaling  = advice.On("cluster.scaling", "describe it with cluster.scaling")
+	followAutoscaler = advice.On("cluster.num_instances", "without --instances and cluster.scaling it follows the autoscaler")
+	countTimeouts    = advice.On("sla.ttft_ms", "To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft")
+	describePicker   = advice.On("cluster.router.mode", "set them under cluster.router, or name the nearest --router")
+	nameVersion      = advice.On("engine.rules", "for an older one, set engine.rules")
+	giveOptions      = advice.On("", "Give yours with --set")
+	nameRouter       = advice.On("cluster.router.mode", "name yours with --router, or for recommend in a configuration file")
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -97,7 +97,7 @@ func (r *fleetReader) note(key, format string, args ...any) {
 	if r.record.Notes == nil {
 		r.record.Notes = map[string][]string{}
 	}
-	if text := fmt.Sprintf(format, args...); !slices.Contains(r.record.Notes[key], text) {
+	if text := r.c.serverText.wordNote(format, args...); !slices.Contains(r.record.Notes[key], text) {
 		r.record.Notes[key] = append(r.record.Notes[key], text)
 	}
 }
@@ -125,7 +125,8 @@ func (r *fleetReader) apply() error {
 		return r.sizeGaps(err)
 	}
 	if r.final.namesGPU() && r.final.Latency.ModelName == "" {
-		return r.located(r.fleet.Pools[0].Command().Start(), errors.New("it names no model, or only by a variable: "+nameModel))
+		noModel := usererr.New("the command names no model, or names it only by a variable").Advise(tunable.Model, "Add --model MODEL.")
+		return r.located(r.fleet.Pools[0].Command().Start(), noModel)
 	}
 	configured := r.configured()
 	for i, own := range r.settings {
@@ -211,7 +212,8 @@ func (r *fleetReader) readDefaults(i int, defaults []servercmd.Setting) {
 		}
 	}
 	if assumed != nil && command.UnreadOptions() {
-		r.note("", "The run assumes the server's defaults, although its unread options may change them: %s. "+giveOptions+".", strings.Join(assumed, ", "))
+		r.note("", "The run assumes the server's defaults, although its unread options may change them: %s. %s.",
+			strings.Join(assumed, ", "), giveOptions)
 	}
 }
 
@@ -299,7 +301,7 @@ func (r *fleetReader) readCount(i, engines int) {
 		r.record.Replicas = engines
 	case ownPools:
 	case p.Uncounted:
-		r.miss(p.Role, servercmd.Gap{Key: poolKey(p.Role, countKey), Subject: "the number of servers", Cause: "not stated, or 0", Word: p.Command().Start()})
+		r.miss(p.Role, servercmd.Gap{Key: poolKey(p.Role, countKey), Subject: "the number of servers", Cause: "it is 0 or not stated", Word: p.Command().Start()})
 		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: "1"})
 	case p.Servers > 0 || p.Role != "":
 		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: fmt.Sprint(p.Servers * engines)})
@@ -398,40 +400,45 @@ func (r *fleetReader) setsCache(pool int) bool {
 
 // gapError refuses the settings that cannot be read, and says how to give each.
 func (r *fleetReader) gapError() error {
-	var lines []advice.Error
-	variables := false
-	for _, g := range r.gaps {
-		way := "--set " + g.Key + "=VALUE"
-		if flag := tunable.Of(g.Key).Flag; flag != "" {
-			way = "--" + flag
-		}
-		if g.Key == "cluster.cache" || g.Key == "engine.speculative" {
-			way = "--set with the keys under " + g.Key
-		}
-		cause := g.Cause + ":"
-		remedy := advice.On(g.Key, "want %s", way)
-		if g.Variables != nil {
-			variables = true
-			cause = servercmd.NameVariables(g.Variables) + " has no value here: want the value,"
-			remedy.Text = "or " + way
-		}
-		line := advice.Error{Message: r.located(g.Word, fmt.Errorf("%s: %s %s", g.Subject, cause, remedy)).Error(), Advice: remedy}
-		if !slices.Contains(lines, line) {
-			lines = append(lines, line)
+	var gapErrors []error
+	for _, gap := range r.gaps {
+		err := gapMessage(gap).At(r.where(gap.Word))
+		if !slices.ContainsFunc(gapErrors, func(other error) bool { return other.Error() == err.Error() }) {
+			gapErrors = append(gapErrors, err)
 		}
 	}
-	if variables && r.flag == deploymentFlag {
-		remedy := advice.On("", "as another --deployment")
-		lines = append(lines, advice.Error{Message: `to fill variables in, give the output of "kustomize build" or "docker compose config", or the ConfigMap ` + remedy.Text, Advice: remedy})
+
+	hasVariables := slices.ContainsFunc(r.gaps, func(gap servercmd.Gap) bool { return gap.Variables != nil })
+	if hasVariables && r.flag == deploymentFlag {
+		gapErrors = append(gapErrors, usererr.New("the files leave variables without a value").
+			Remedy(`To fill them in, give the output of "kustomize build" or "docker compose config".`).
+			Advise("", "Or add the ConfigMap as another --deployment."))
 	}
-	if lines == nil {
-		return nil
+
+	if len(gapErrors) < 2 {
+		return cmp.Or(gapErrors...)
 	}
-	var err error = &lines[0]
-	for _, line := range lines[1:] {
-		err = fmt.Errorf("%w\n  %w", err, &line)
-	}
-	return err
+	return usererr.New("%s", usererr.List("some settings of the servers cannot be read", gapErrors, 0)).Wrap(errors.Join(gapErrors...))
 }
 
-var nameModel = advice.Declare("latency.model_name", "want --model as well")
+// gapMessage says why a setting cannot be read, and which argument gives it.
+func gapMessage(gap servercmd.Gap) *usererr.Error {
+	argument := "--set " + gap.Key + "=VALUE"
+	if flag := tunable.Of(gap.Key).Flag; flag != "" {
+		argument = "--" + flag
+	}
+	if gap.Key == "cluster.cache" || gap.Key == "engine.speculative" {
+		argument = "--set and the keys under " + gap.Key
+	}
+
+	unknown := usererr.New("%s is unknown", gap.Subject)
+	if gap.Variables != nil {
+		return unknown.Because("%s has no value here", servercmd.NameVariables(gap.Variables)).
+			Remedy("Write the value in its place.").
+			Advise(gap.Key, "Or give it with %s.", argument)
+	}
+	if gap.Key == servercmd.RouterKey {
+		unknown = usererr.New("%s cannot be simulated", gap.Subject)
+	}
+	return unknown.Because("%s", gap.Cause).Advise(gap.Key, "Give it with %s.", argument)
+}

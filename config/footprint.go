@@ -29,7 +29,8 @@ func (c *Config) sizeRefused(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if namesHardware(e.Field) && !lacksMemory(e) {
-			e.Cause = c.withSize(cmp.Or(e.Cause, errors.New(e.Want)))
+			e.Wording = e.Message()
+			e.Cause = c.withSize(cmp.Or[error](e.Cause, e.Wording))
 		}
 		p.Add(e)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -34,7 +35,8 @@ func Help(key string) (string, error) {
 	}
 	visit(keys.Walk(Defaults()), key == "")
 	if b.Len() == 0 {
-		return "", fmt.Errorf("%s: unknown key, did you mean %s?\nSee: reprise help config", key, nearestKey(key, paths))
+		return "", usererr.New("unknown key %q. Did you mean %s?", key, nearestKey(key, paths)).
+			Remedy("List all keys: reprise help config")
 	}
 	return b.String(), nil
 }

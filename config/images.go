@@ -2,8 +2,11 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -28,11 +31,15 @@ func (t *Trace) checkImages() error {
 		return p.Err()
 	}
 	n := *t.Images
-	p.Check(n >= 0 && n <= imagesize.MostImages, "images", n, fmt.Sprintf("from 0 to %d images in a request", imagesize.MostImages))
+	p.Check(n >= 0 && n <= imagesize.MostImages, "images", n, "from 0 to "+human.Count(imagesize.MostImages)+" images in a request")
 	if len(t.Path) > 0 {
-		p.Check(false, "images", n, "nothing with a trace, whose columns num_images and image_tokens give its images")
-	} else if n > 0 && t.assumed() {
-		p.Check(t.ImageSize != "", "image_size", "not set", "the size of an image: pixels such as 1280x720, or tokens")
+		conflict := usererr.Conflict(usererr.This, "a trace").Because("the trace's columns num_images and image_tokens give its images").
+			Remedy("Remove %s.", usererr.This)
+		p.Add(invalid.Setting("images", n, conflict))
+	} else if n > 0 && t.assumed() && t.ImageSize == "" {
+		needs := usererr.Needs(usererr.Sibling("images"), usererr.This).
+			Remedy("Add the size of an image in pixels or in tokens, such as %s.", usererr.This.To("1280x720"))
+		p.Add(invalid.Setting("image_size", "not set", needs))
 	}
 	return p.Err()
 }
@@ -65,18 +72,22 @@ func (c *Config) checkEncoders() error {
 		return nil
 	}
 	for _, p := range c.pools() {
-		want := ""
+		var message *usererr.Error
 		switch l := &p.Latency; {
 		case l.ModelName == "" || l.GPU == "":
-			want = "--gpu and --model too, from which the time of an image follows"
+			message = usererr.New("images need a model and a GPU, from which their time follows").
+				Remedy("Add both, such as %s", exampleHardware("qwen3-vl-8b"))
 		case l.TextOnly && p.job != metrics.DecodePool:
-			want = "no images, because latency.language_model_only turns the encoder off"
+			textOnly := usererr.Key(p.keyOf("latency.language_model_only"))
+			message = usererr.Conflict("images", textOnly).Because("it turns the image encoder off").
+				Remedy("Remove %s, or the images.", textOnly)
 		case c.vision(l).Hidden == 0 && p.job != metrics.DecodePool:
-			want = "no images, because no image encoder of " + l.ModelName + " is known: name a vision model such as qwen3-vl-8b, or give its config.json"
+			message = usererr.New("the traffic has images, but no image encoder of %s is known", l.ModelName).
+				Remedy("Name a vision model, such as %s, or give its config.json.", usererr.Key(p.keyOf(tunable.Model)).To("qwen3-vl-8b"))
 		default:
 			continue
 		}
-		return c.located(&setting.Error{Field: "trace.images", Value: n, Want: want})
+		return c.located(invalid.Setting("trace.images", n, message))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -123,20 +124,22 @@ func (c *Config) checkInputs() error {
 	for _, is := range now {
 		wasRead := slices.ContainsFunc(c.earlier.inputs, func(was rundir.Input) bool { return was.Key == is.Key })
 		if id, ok := strings.CutPrefix(is.Name, hub.Scheme); ok && !wasRead && !namedAnew(is) {
-			return fmt.Errorf("%s: the run had the built-in model of that name, and now its config.json is read: want --model %s to repeat the run, or --model %[1]s", id, filepath.Base(id))
+			return usererr.New("the run used the built-in model for %s, but that name now stands for a downloaded config.json", id).
+				Remedy("Add --model %s to repeat the run, or --model %s to use the config.json.", filepath.Base(id), id)
 		}
 	}
 	for _, was := range c.earlier.inputs {
 		named := namedAnew(was)
 		i := slices.IndexFunc(now, func(is rundir.Input) bool { return is.Key == was.Key && is.Name == was.Name })
 		if id, ok := strings.CutPrefix(was.Name, hub.Scheme); ok && i < 0 && !named {
-			return fmt.Errorf("%s: the run needs the config.json of %s; to download it, run: reprise catalog add %[2]s", c.earlier.file, id)
+			return usererr.Needs("the run", "the config.json of "+id).At(c.earlier.file).Remedy("Download it: reprise catalog add %s", id)
 		}
 		if named || i < 0 || now[i].Digest == was.Digest {
 			continue
 		}
-		return fmt.Errorf("%s: the file is not what it was when %s was written: its digest is %s, that of the run is %s; give %s again to use it anyway",
-			was.Name, c.earlier.file, now[i].Digest, was.Digest, flagOfInput(was.Key))
+		return usererr.New("the file is not what it was when %s was written", c.earlier.file).At(was.Name).
+			Remedy("Give %s again to use it anyway.", flagOfInput(was.Key)).
+			Remedy("Or restore the file with the digest %s. This one has %s.", was.Digest, now[i].Digest)
 	}
 	return nil
 }

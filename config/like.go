@@ -2,8 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -12,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -42,14 +41,16 @@ func Like(s *trace.Server) map[string]string {
 func (c *Config) likeServer(say func(string)) error {
 	files := c.Trace
 	if len(files.Path) == 0 || slices.Contains(files.Path, "-") {
-		return errors.New("want the file of a recording as the trace")
+		return usererr.New("the trace must be the file of a recording, whose header describes the server").
+			Remedy("Name a file that reprise record wrote, or remove --like-server.")
 	}
 	t, err := files.Open()
 	if err != nil {
 		return err
 	}
 	if t.Header().Server == nil {
-		return fmt.Errorf("%s: the header has no server: want recordings that reprise record made on one server", strings.Join(files.Path, ", "))
+		return usererr.New("the header of %s describes no server", strings.Join(files.Path, ", ")).
+			Remedy("Use recordings that reprise record made on one server, or replace --like-server with --model and --gpu.")
 	}
 	err = c.applyReport(&serverinfo.Report{Name: files.Path[0], Server: *t.Header().Server}, false)
 	for _, line := range c.sourceLines() {

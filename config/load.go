@@ -12,6 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -152,7 +155,9 @@ func (c *Config) load(s *Sources) error {
 		c.reading.Document(d)
 	}
 	if refused := cmp.Or(err, c.reading.Err()); refused != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
-		return fmt.Errorf("%s: %s: %w", s.File, pipeAdvice, refused)
+		return usererr.New("the pipe %s holds no valid configuration", s.File).Wrap(refused).
+			Remedy(pipeAdvice).
+			Remedy("If it is meant as a configuration, correct this: %s", refused.Error())
 	}
 	return err
 }
@@ -168,7 +173,7 @@ func readFile(path string) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s: is a folder: want a configuration", path)
+		return nil, usererr.New("%s is a folder, not a configuration", path).Remedy("Name a YAML file, or the run.json of a run.")
 	}
 	r, err := textfile.NewReader(f)
 	if err != nil {
@@ -179,10 +184,12 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if enginelog.Is(text) {
-		return nil, fmt.Errorf("%s: is an engine's log: want a configuration (a log is given by %s)", path, deploymentFlag)
+		return nil, usererr.New("%s is an engine's log, not a configuration", path).
+			Remedy("To take the server's settings from it, use %s %s", deploymentFlag, shell.Quote(path))
 	}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s: more than %d bytes: want a configuration (a trace is given by --trace)", path, maxFile)
+		return nil, usererr.New("%s has more than %s bytes, which is too large for a configuration", path, human.Count(maxFile)).
+			Remedy("If it is a trace, use --trace %s", shell.Quote(path))
 	}
 	return textfile.Clean(text), nil
 }

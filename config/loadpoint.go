@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -42,7 +43,8 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	}
 	if c == nil {
 		if r.Info.Kind == rundir.KindLive {
-			return nil, fmt.Errorf("%s: a live run does not say how its servers are set: want a configuration that describes them", dir)
+			return nil, usererr.New("a live run does not say how its servers are set").At(dir).
+				Remedy("Add a configuration that describes them.")
 		}
 		c, err = Load(Sources{File: filepath.Join(dir, rundir.InfoFile)})
 		if err != nil {
@@ -87,7 +89,8 @@ func sameCalls(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, err
 		return nil
 	})
 	if err == nil && len(calls) != len(arrivals) {
-		err = fmt.Errorf("%d of its requests are calls of the trace: want all %d", len(calls), len(arrivals))
+		err = usererr.New("the run completed %d requests, but %d calls of the trace match them", len(arrivals), len(calls)).
+			Remedy("Give the trace that this run replayed.")
 	}
 	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 	return trace.Of(input.Header(), calls...), err
@@ -131,7 +134,7 @@ func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error)
 	}
 	p.Cached = seen.share()
 	if len(p.Requests) == 0 {
-		return nil, fmt.Errorf("%s: no request completed", p.Dir)
+		return nil, usererr.New("no request completed in this run").At(p.Dir).Remedy("Leave it out, or measure it again.")
 	}
 	return arrivals, nil
 }
@@ -168,7 +171,8 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 	var lost error
 	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
 		if r.Status != metrics.Completed && lost == nil {
-			lost = fmt.Errorf("request %s completed in the run but not in the simulation: %s", r.Request, r.Reason)
+			lost = usererr.New("request %s completed in the run but not in the simulation (%s)", r.Request, r.Reason).
+				Remedy("Check that the configuration has the context length and the KV cache of the real servers.")
 		}
 		requests = append(requests, fit.Request{
 			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request),

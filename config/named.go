@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // modelOf returns the name of a command's model, or "". If its path is absent and unknown, the served name or the
@@ -77,7 +77,7 @@ func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model
 	}
 }
 
-var correctModel = advice.Declare(tunable.Model, "if it has another architecture or number format, give --model its config.json")
+var correctModel = advice.On(tunable.Model, "if it has another architecture or number format, give --model its config.json")
 
 // namedFindings says which models were taken from a part of their names, and whether GPUs of the user's stay unused.
 func (c *Config) namedFindings(pools []*pool) (found metrics.Findings) {
@@ -111,11 +111,17 @@ func (c *Config) checkOwnedGPUs() error {
 	if used <= int64(c.serverText.gpus) {
 		return nil
 	}
-	want := fmt.Sprintf("at least the %d GPUs that the layout takes, or a lower --tp or --instances", used)
-	if most, key := largest.largest(); most > largest.size {
-		want = fmt.Sprintf("at least the %d GPUs that the autoscaler may take, or a lower %s", used, key)
+
+	owned := fmt.Sprintf("%d × %s", c.serverText.gpus, c.Latency.GPU)
+	enough := usererr.This.To(fmt.Sprintf("%dx%s", used, c.Latency.GPU))
+	maxInstances, sizeKey := largest.largest()
+	message := usererr.New("the layout takes %d GPUs, but %s gives only %s", used, usererr.This, owned).
+		Remedy("Lower %s or %s, or use %s.", usererr.Key(largest.keyOf(tunable.TensorParallel)), usererr.Key(sizeKey), enough)
+	if maxInstances > largest.size {
+		message = usererr.New("the autoscaler may take %d GPUs, but %s gives only %s", used, usererr.This, owned).
+			Remedy("Lower %s, or use %s.", usererr.Key(sizeKey), enough)
 	}
-	return &setting.Error{Field: tunable.GPU, Value: fmt.Sprintf("%d × %s", c.serverText.gpus, c.Latency.GPU), Want: want}
+	return invalid.Setting(tunable.GPU, owned, message)
 }
 
 func (c *Config) mentionsLayout() bool {
@@ -123,7 +129,7 @@ func (c *Config) mentionsLayout() bool {
 	return slices.ContainsFunc(layout, c.reading.Mentions)
 }
 
-// askByFlag lets the problem of a missing GPU or model name its flag, if a flag gave the other of the two.
+// askByFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the two.
 func (c *Config) askByFlag(err error) error {
 	missing := tunable.GPU
 	given := tunable.Model

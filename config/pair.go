@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
@@ -23,28 +25,39 @@ func (c *Cluster) paired() bool {
 		slices.ContainsFunc(c.Buckets, func(b cluster.BucketSettings) bool { return b.Paired() })
 }
 
+const topologyKey = "cluster.topology"
+
 // resolveTopology validates the prefill and decode sections and sets the topology.
 func (c *Config) resolveTopology(p *setting.Problems) {
 	k := &c.Cluster
 	if !k.paired() {
-		p.Check(k.Topology == aggregated, "cluster.topology", k.Topology, "aggregated, or disaggregated with cluster.prefill and cluster.decode")
-		p.Check(k.Transfer == cluster.TransferDefaults() || k.Transfer == cluster.TransferSettings{}, "cluster.transfer", "settings",
-			"none without cluster.prefill and cluster.decode")
+		if k.Topology == disaggregated {
+			p.Add(invalid.Setting(topologyKey, k.Topology, needsPair(usererr.Words("%s disaggregated", usererr.This))))
+		} else {
+			invalid.CheckName(p, topologyKey, "topology", k.Topology, aggregated, disaggregated)
+		}
+		if k.Transfer != cluster.TransferDefaults() && k.Transfer != (cluster.TransferSettings{}) {
+			p.Add(invalid.Setting("cluster.transfer", "settings", needsPair(usererr.This)))
+		}
 		return
 	}
-	p.Check(k.Topology == disaggregated || !c.wrote("cluster.topology"), "cluster.topology", k.Topology, "disaggregated, or no prefill and decode pools")
+
+	p.Check(k.Topology == disaggregated || !c.wrote(topologyKey), topologyKey, k.Topology, "disaggregated with prefill and decode pools")
 	k.Topology = disaggregated
 	p.Under("cluster.transfer", k.Transfer.Validate())
 	if named := c.checkPoolSizes(p, "cluster", k.Prefill, k.Decode); named != "" {
 		if k.NumInstances != nil {
-			p.Check(false, "cluster.num_instances", *k.NumInstances, "null, or the key left out, because "+named+" has its own number of instances")
+			p.Add(countBesidePair("cluster", *k.NumInstances, named))
 		}
-		p.Check(k.Buckets == nil, "cluster.buckets", "a list", "no buckets together with "+named+": give each bucket its own prefill and decode instead")
+		if k.Buckets != nil {
+			conflict := usererr.Conflict(usererr.This, named).Remedy("Give each bucket its own prefill and decode instead.")
+			p.Add(invalid.Setting("cluster.buckets", "a list", conflict))
+		}
 	}
 	for i, b := range k.Buckets {
 		key := fmt.Sprintf("cluster.buckets.%d", i)
-		if named := c.checkPoolSizes(p, key, b.Prefill, b.Decode); named != "" {
-			p.Check(b.NumInstances == 0, key+".num_instances", b.NumInstances, "the key left out, because "+named+" has its own number of instances")
+		if named := c.checkPoolSizes(p, key, b.Prefill, b.Decode); named != "" && b.NumInstances != 0 {
+			p.Add(countBesidePair(key, b.NumInstances, named))
 		}
 	}
 }
@@ -60,9 +73,28 @@ func (c *Config) deriveTransferMode() {
 	}
 }
 
-// checkPoolSizes validates the prefill and decode pools under key. It returns the key and location of
+// pairSizes returns the arguments that give both pools under a section a number of instances.
+func pairSizes(section string, instances int) fmt.Stringer {
+	prefill := usererr.Key(section + ".prefill.num_instances")
+	decode := usererr.Key(section + ".decode.num_instances")
+	return usererr.Words("%s %s", prefill.To(instances), decode.To(instances))
+}
+
+// needsPair refuses a setting of disaggregated serving in a fleet that has no such pools.
+func needsPair(subject any) *usererr.Error {
+	return usererr.Needs(subject, "a prefill and a decode pool").Remedy("Remove it, or add the pools: %s", pairSizes("cluster", 1))
+}
+
+// countBesidePair refuses the number of instances of a section whose pools have their own.
+func countBesidePair(section string, instances int, pool usererr.Key) error {
+	conflict := usererr.Conflict(usererr.This, pool).Because("each pool has its own number of instances").
+		Remedy("Size the pools instead: %s", pairSizes(section, max(1, instances/2)))
+	return invalid.Setting(section+".num_instances", instances, conflict)
+}
+
+// checkPoolSizes validates the prefill and decode pools under key. It returns the key of
 // the first one present, or "".
-func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode *cluster.PoolSettings) (named string) {
+func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode *cluster.PoolSettings) (named usererr.Key) {
 	names, halves := [...]string{"prefill", "decode"}, [...]*cluster.PoolSettings{prefill, decode}
 	for i, s := range halves {
 		if s == nil {
@@ -70,7 +102,7 @@ func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode
 		}
 		own, other := key+"."+names[i], key+"."+names[1-i]
 		if named == "" {
-			named = own + c.where(own)
+			named = usererr.Key(own)
 		}
 		if s.NumInstances == nil {
 			s.NumInstances = new(1)
@@ -79,7 +111,11 @@ func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode
 		if halves[1-i] == nil && c.reading != nil {
 			c.reading.Blame(other, own)
 		}
-		p.Check(halves[1-i] != nil, other, "missing", fmt.Sprintf("the %s pool that belongs to %s", names[1-i], own))
+		if halves[1-i] == nil {
+			needs := usererr.Needs(own, usererr.This).Because("disaggregated serving takes both pools").
+				Remedy("Add the %s pool, as in %s", names[1-i], usererr.Key(other+".num_instances").To(1))
+			p.Add(invalid.Setting(other, "missing", needs))
+		}
 	}
 	return named
 }
@@ -92,7 +128,11 @@ func checkPair(prefill, decode *pool) error {
 		if decode.keyOf(key) == key {
 			odd, other = prefill, decode
 		}
-		p.Check(of(odd) == of(other), odd.keyOf(key), of(odd), fmt.Sprintf("%v, as in the %s pool: KV moves only between equal engines", of(other), other.job))
+		if of(odd) != of(other) {
+			differs := usererr.Invalid(usererr.This, of(odd), fmt.Sprintf("%v as in the %s pool", of(other), other.job)).
+				Remedy("Give both pools the same value, since the KV cache moves only between equal engines.")
+			p.Add(invalid.Setting(odd.keyOf(key), of(odd), differs))
+		}
 		return of(odd) == of(other)
 	}
 	if same("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
@@ -103,9 +143,9 @@ func checkPair(prefill, decode *pool) error {
 		same("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
 	}
 	// Named hardware either supplies the bytes per token or reports its own error.
-	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !predict.Hardware(prefill.Latency) {
-		p.Check(prefill.Engine.KVCacheBytesPerToken != nil, "cluster.transfer.gbps", *t.GBps,
-			"null, or the bytes of a token: engine.kv_cache_bytes_per_token, or latency.gpu and latency.model_name")
+	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil
+	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !knowsTokenBytes {
+		p.Add(invalid.Setting("cluster.transfer.gbps", *t.GBps, needsTokenBytes("the time of a transfer depends on it")))
 	}
 	return p.Err()
 }

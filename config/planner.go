@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -34,11 +36,19 @@ func (p *pool) checkPlanned(pools []*pool) error {
 		if other.bucket != p.bucket {
 			continue
 		}
-		const both = ", because one Planner sizes the prefill and the decode pool"
-		problems.Check(other.isPlanned(), other.keyOf(scalingKey), other.Cluster.Scaling.Policy, "planner"+both)
+		const sizesBoth = "one Planner sizes the prefill and the decode pool"
+		if !other.isPlanned() {
+			policy := other.Cluster.Scaling.Policy
+			differs := usererr.Invalid(usererr.This, policy, "planner as in the other pool").
+				Remedy("Use %s, since %s.", usererr.This.To("planner"), sizesBoth)
+			problems.Add(invalid.Setting(other.keyOf(scalingKey), policy, differs))
+		}
 		for _, name := range keys.Diff(&other.Cluster.Scaling.Planner, &p.Cluster.Scaling.Planner) {
 			key := "cluster.scaling.planner." + name
-			problems.Check(p.keyOf(key) == key, p.keyOf(key), "differs from the other pool's", "it in "+key+both)
+			if p.keyOf(key) != key {
+				differs := usererr.New("%s differs from the other pool's, but %s", usererr.This, sizesBoth).Remedy("Set %s instead.", key)
+				problems.Add(invalid.Setting(p.keyOf(key), "differs from the other pool's", differs))
+			}
 		}
 	}
 	return problems.Err()
@@ -51,7 +61,9 @@ func (p *pool) checkPlannedRanks() error {
 	if p.Engine.DPSize <= 1 {
 		return nil
 	}
-	return &setting.Error{Field: dpSizeKey, Value: p.Engine.DPSize, Want: "1 with the policy planner, which is not simulated for data-parallel ranks"}
+	message := usererr.New("the Planner is not simulated for data-parallel ranks, but %s is %d", usererr.This, p.Engine.DPSize).
+		Remedy("Use %s, or choose another %s.", usererr.This.To(1), usererr.Key(scalingKey))
+	return invalid.Setting(dpSizeKey, p.Engine.DPSize, message)
 }
 
 // checkOwnedBudget refuses a Planner that may take more GPUs than the user has.

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -78,6 +79,9 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	return setting.All(problems.Err())
 }
 
+// plannerTargets are the values of optimization_target that a warning may quote.
+var plannerTargets = []string{"throughput", "latency", "load", "sla"}
+
 // describeObstacle words an obstacle for a warning. It quotes no free text of the files, which may be a secret.
 func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	name := strings.TrimPrefix(obstacle.Field, plannerPrefix)
@@ -89,12 +93,19 @@ func (c *Config) describeObstacle(obstacle *setting.Error) string {
 		return "it is not simulated for data-parallel ranks (engine.dp_size)"
 	case name == scalingKey:
 		return "it knows no length buckets"
-	case name == "max_gpu_budget":
-		return fmt.Sprintf("its max_gpu_budget is %d%s but must be %s", planner.MaxGPUBudget, when(!c.wrote(obstacle.Field), " by default"), obstacle.Want)
 	case name == "load_predictor" && manifest.IsUnsimulatedPredictor(predictor):
 		return fmt.Sprintf("its load_predictor %s is not simulated (%s simulates constant instead)", predictor, c.plannerWithConstantPredictor())
+	case name == "load_predictor":
+		return "its load_predictor is neither constant nor kalman"
+	case name == "optimization_target" && !slices.Contains(plannerTargets, planner.OptimizationTarget):
+		return "its optimization_target is not " + usererr.Or(plannerTargets)
 	}
-	return fmt.Sprintf("its %s is refused (want %s)", name, obstacle.Want)
+
+	// The other settings are numbers and switches.
+	message := obstacle.Message().Named(func(key string) usererr.Name {
+		return usererr.Name{Text: "its " + strings.TrimPrefix(key, plannerPrefix)}
+	})
+	return message.Statement() + when(name == "max_gpu_budget" && !c.wrote(obstacle.Field), " by default")
 }
 
 // plannerWithConstantPredictor returns an argument for the whole Planner, so that it also suits a stored run without one.
@@ -124,7 +135,7 @@ func (c *Config) dropPlanner(reason string) {
 	if d := c.serverText.deployment; d != nil {
 		where = d.Where(d.Sites[0].Autoscaler.At)
 	}
-	note := fixedFleetNote(filepath.Base(where), fmt.Errorf("it is Dynamo's Planner, and %s", reason))
+	note := c.serverText.wordNote(fixedFleetNote, filepath.Base(where), "it is Dynamo's Planner, and "+reason, describeScaling)
 
 	// The points of a sweep share the record.
 	record := *c.serverText.command

@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/run/policy"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
@@ -87,14 +89,26 @@ func (ps policies) programUses() (uses []programUse) {
 	return uses
 }
 
+// missingProgram says why no program takes the role that a setting gives to one.
+func (ps policies) missingProgram(role string) *usererr.Error {
+	switch {
+	case ps.program != nil:
+		return usererr.New("%s is program, but the program of %s is no %s", usererr.This, policyFlag, role).
+			Remedy("Give %s the command of a %s, or choose a built-in policy.", policyFlag, role)
+	case ps.stored != nil:
+		return usererr.New("%s needs the policy program %q, but a run.json never starts a program", usererr.This, ps.stored.Name).
+			Remedy("Add %s with the command of that program, or choose a built-in policy.", policyFlag)
+	}
+	return usererr.New("%s is program, which needs %s", usererr.This, policyFlag).Because("a configuration never starts a program").
+		Remedy("Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
+}
+
 // check refuses roles that no program takes, and values that cannot be sent to it.
 func (ps policies) check(p *setting.Problems) {
 	for _, u := range ps.programUses() {
-		want := policyFlag + " with the command of a " + u.role + "; a configuration never starts a program"
-		if ps.stored != nil && ps.program == nil {
-			want = fmt.Sprintf("%s with the command of the policy program %q, or another policy; a run.json never starts a program", policyFlag, ps.stored.Name)
+		if ps.program == nil || !ps.program.Plays(u.role) {
+			p.Add(invalid.Setting(u.key, routing.Program, ps.missingProgram(u.role)))
 		}
-		p.Check(ps.program != nil && ps.program.Plays(u.role), u.key, routing.Program, want)
 	}
 	ps.checkKeys(p)
 	for _, key := range keys.Diff(&Config{}, &Config{Policy: ps.c.Policy}) {

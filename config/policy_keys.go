@@ -10,6 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -67,8 +69,12 @@ func (ps policies) usedKeys() (list []parameter.Parameter) {
 func (ps policies) checkKeys(p *setting.Problems) {
 	for _, own := range ps.usedKeys() {
 		first := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), own.Name)
-		p.Check(first == own.Value, "policy."+own.Name, fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", first, own.Value),
-			"the same type and default in all policies that have it, or another name")
+		if first != own.Value {
+			declarations := fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", first, own.Value)
+			conflict := usererr.New("%s is %s", usererr.This, declarations).
+				Remedy("Give it the same type and default in all policies that have it, or rename it in one.")
+			p.Add(invalid.Setting("policy."+own.Name, declarations, conflict))
+		}
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
@@ -27,10 +29,18 @@ func (t *Trace) rebuild(files []*trace.Input, longest int) (trace.Trace, error) 
 	selection, err := traffic.Select(t.Match, t.Period)
 	var p setting.Problems
 	p.Add(err)
-	p.Check(files != nil || len(t.Path) == 1, "path", human.Plural(len(t.Path), "trace"), "a Prometheus alone: reprise trace mix joins it with other traffic")
+	if files == nil && len(t.Path) != 1 {
+		notAlone := usererr.New("a Prometheus must be the only trace, but %d were given", len(t.Path)).
+			Remedy("Remove the others, or join them first with reprise trace mix.")
+		p.Add(invalid.Setting("path", human.Plural(len(t.Path), "trace"), notAlone))
+	}
 	for _, key := range keys.Diff(Defaults().Trace, *t) {
 		applies := slices.Contains([]string{"path", "match", "period", "sharing"}, key) || key == "rows" && t.fillsGaps()
-		p.Check(applies, key, "set", "nothing: only --match, --period and --sharing apply to a server's metrics or log")
+		if !applies {
+			conflict := usererr.Conflict(usererr.This, "a server's metrics or log").
+				Remedy("Remove it. Only %s, %s and %s apply to them.", usererr.Sibling("match"), usererr.Sibling("period"), usererr.Sibling("sharing"))
+			p.Add(invalid.Setting(key, "set", conflict))
+		}
 	}
 	if p.Err() != nil {
 		return nil, p.Err()

@@ -51,7 +51,7 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 			command, reportedKeys, err = servercmd.Logged(report)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: the server's arguments: %w", r.Name, err)
+			return nil, unreadableArguments(r.Name, err)
 		}
 		pools[i].Commands = []*servercmd.Command{command}
 		r.reportedKeys = append(r.reportedKeys, reportedKeys...)
@@ -109,7 +109,7 @@ func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c.loader = r.user.loader
 	c.reading = newReading(c)
 	if err := c.servers().newFleetReader(&r.given, r.Name, fleet).apply(); err != nil {
-		return nil, fmt.Errorf("%s: the server's arguments: %w", r.Name, err)
+		return nil, unreadableArguments(r.Name, err)
 	}
 	c.applyArguments(&r.given)
 	_ = c.Resolve() // the user's own keys may mend it

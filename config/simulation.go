@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -93,7 +94,8 @@ func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 // resolveFor resolves c for a run on t, or on c's own trace if t is nil.
 func (c *Config) resolveFor(t trace.Trace) error {
 	if t != nil && c.Trace.assumed() {
-		return errors.New("trace.input: set: want nothing, because the run is given a trace")
+		return usererr.Conflict("trace."+string(c.Trace.firstAssumedKey()), "the trace that the run is given").
+			Remedy("Remove one of them.")
 	}
 	if t != nil {
 		c.Trace.Path = nil

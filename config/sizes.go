@@ -8,6 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -68,7 +70,8 @@ func (c *Config) checkSizes() error {
 		return tooMany(p, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranks(), ranks))
 	}
 	if instances, p := total(pools, func(*pool) int { return 1 }); c.served && instances > maxServed {
-		return tooMany(p, fmt.Sprintf("fewer instances: the server would have %d in all; the limit is %d, so that their metrics fit in memory", instances, maxServed))
+		return tooMany(p, fmt.Sprintf("small enough for the %s instances whose metrics fit in a server's memory (it would have %s in all)",
+			human.Count(maxServed), human.Count(float64(instances))))
 	}
 	return nil
 }
@@ -78,7 +81,7 @@ func checkSize(pools []*pool, sized, instances int) error {
 	p := pools[sized]
 	p.size, p.Cluster.Scaling.Policy = instances, fleet.None
 	if ranks, _ := total(pools, (*pool).ranks); ranks > cluster.MaxRanks {
-		return fmt.Errorf("--instances: %d: want %s", instances, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranks(), ranks))
+		return usererr.Invalid("--instances", instances, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranks(), ranks))
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -13,6 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -76,7 +78,7 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 	pools := y.main.run.Plan().PoolInfos()
 	y.pool, err = fleet.FindPool(pools, z.Bucket, z.Pool)
 	if err != nil {
-		err = fmt.Errorf("--%w", err)
+		err = usererr.Of(err).Named(func(key string) usererr.Name { return usererr.Name{Text: "--" + key, Setter: "--" + key + " "} })
 	} else if c.Limits.Requests == nil && y.main.run.ArrivalSpanMs()/z.WindowMs >= fleet.MaxWindows {
 		err = tooManyWindows(z.WindowMs)
 	} else {
@@ -99,22 +101,47 @@ func (c *Config) plansTwoPools() bool {
 }
 
 func tooManyWindows(ms float64) error {
-	return fmt.Errorf("--window: %vms: want a longer one: the trace would have more than %d", ms, fleet.MaxWindows)
+	return usererr.New("--window %vms would cut the trace into more than %s windows", ms, human.Count(fleet.MaxWindows)).
+		Remedy("Use a longer window, such as --window 1m.")
 }
 
 func (c *Config) checkStudy() error {
 	var p setting.Problems
-	p.Check(c.SLA != nil, "sla", "missing", "the SLO to size the fleet for: ttft_ms, tpot_ms or e2e_ms")
+	const useRecommend = "Remove it and name a trace with its times, or find that fleet with reprise recommend."
+	if c.SLA == nil {
+		needs := usererr.Needs("sizing a fleet", "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
+		p.Add(invalid.Setting("sla", "missing", needs))
+	}
 	if n := c.Arrival.Users; n != nil {
-		p.Check(false, "arrival.users", *n, "nothing: a constant number of users needs the same fleet at all times, which reprise recommend finds")
+		conflict := usererr.Conflict(usererr.This, "reprise fleet").Because("a constant number of users needs the same fleet at all times").
+			Remedy(useRecommend)
+		p.Add(invalid.Setting("arrival.users", *n, conflict))
 		return p.Err()
 	}
-	p.Check(!c.plansTwoPools(), c.pools()[0].keyOf(scalingKey), "planner", "another policy: the Planner cannot size one pool while the other is fixed; reprise sweep compares it with fixed fleets")
-	p.Check(!c.Trace.assumed(), "trace.input", "set", "a trace: assumed traffic needs the same fleet at all times, which reprise recommend finds")
-	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
+
+	if c.plansTwoPools() {
+		conflict := usererr.New("%s is planner, but the Planner cannot size one pool while the other is fixed", usererr.This).
+			Remedy("Choose another policy, or compare the Planner with fixed fleets in reprise sweep.")
+		p.Add(invalid.Setting(c.pools()[0].keyOf(scalingKey), "planner", conflict))
+	}
+	if c.Trace.assumed() {
+		conflict := usererr.Conflict(usererr.This, "reprise fleet").Because("assumed traffic needs the same fleet at all times").
+			Remedy(useRecommend)
+		p.Add(invalid.Setting("trace.input", "set", conflict))
+	}
+	if c.Arrival.Mode == workload.ModeConcurrency {
+		conflict := usererr.Conflict("a closed loop", "reprise fleet").Because("its arrivals in a window depend on the fleet").
+			Remedy("Remove %s to use the trace's times, or size the fleet with reprise recommend.", usererr.Key("arrival.concurrency"))
+		p.Add(invalid.Setting("arrival.mode", c.Arrival.Mode, conflict))
+	}
+
 	for _, path := range c.Trace.Path {
 		info, err := os.Stat(path)
-		p.Check(path != "-" && (err != nil || info.Mode()&os.ModeNamedPipe == 0), "trace.path", path, "a file: every size reads the trace again")
+		if path == "-" || (err == nil && info.Mode()&os.ModeNamedPipe != 0) {
+			isPipe := usererr.New("the trace %q is a pipe, but each size of the fleet reads the trace again", path).
+				Remedy("Save it to a file, and name that.")
+			p.Add(invalid.Setting("trace.path", path, isPipe))
+		}
 	}
 	return p.Err()
 }
@@ -152,7 +179,7 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 		return nil, err
 	}
 	if dir := y.main.config.Output.Dir; dir != nil && saved.Dir != *dir {
-		return nil, fmt.Errorf("%s is unchanged, because the new result is unfinished: that one is in %s", *dir, saved.Dir)
+		return nil, usererr.New("%s is unchanged, because the new result is unfinished", *dir).Remedy("Find that result in %s.", saved.Dir)
 	}
 	return ideal, nil
 }
@@ -164,7 +191,7 @@ func (y *Study) try(ctx context.Context, i int) (err error) {
 	plan.Pools[y.pool].Instances, plan.Pools[y.pool].Scaling.Policy = t.Instances, fleet.None
 	t.EndMs, err = y.runner.Rows(ctx, &plan, y.main.trace, t.Row, t.Task)
 	if err != nil {
-		return fmt.Errorf("with %d instances: %w", t.Instances, err)
+		return usererr.New("with %d instances, %w", t.Instances, err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/reasontext"
 )
 
 // findings adds the findings that follow from the rows alone, in simulations and on real servers.
@@ -48,13 +49,14 @@ func (s *Summary) within(bucket, pool string) (text string) {
 }
 
 // remedies says what to do about the most common reasons for which requests are not served.
-var remedies = map[Reason]string{
+// Each is a text, or an [advice.Advice].
+var remedies = map[Reason]any{
 	NoBucket:    "widen a bucket's range to cover their prompt lengths",
 	NeedsBlocks: "give an instance more KV cache, with more GPUs or an FP8 cache",
 	NeedsBudget: "turn on chunked prefill, or raise the token budget",
-	MaxModelLen: advice.Declare("engine.max_model_len", "raise engine.max_model_len"),
+	MaxModelLen: advice.On("engine.max_model_len", "raise engine.max_model_len"),
 	QueueFull:   "add instances, or raise the limit of the queue",
-	TimeCap:     advice.Declare("limits.max_sim_time_ms", "raise limits.max_sim_time_ms"),
+	TimeCap:     advice.On("limits.max_sim_time_ms", "raise limits.max_sim_time_ms"),
 	NoInstance:  "keep an instance working",
 
 	TooManyImages: "raise the server's --limit-mm-per-prompt, or under SGLang --limit-mm-data-per-request",
@@ -69,12 +71,12 @@ func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
 		}
 		return WeightOfShare(lost, a.Offered)
 	}
-	remedy := func(reasons map[Reason]int64) string {
-		return cmp.Or(remedies[byFrequency(reasons)[0]], seeReasons)
+	remedy := func(reasons map[Reason]int64) any {
+		return cmp.Or[any](remedies[byFrequency(reasons)[0]], seeReasons)
 	}
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		found.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
-			a.Rejected, human.Plural(a.Offered, "request"), reasonList(reasons, a.Rejected), remedy(reasons))
+			a.Rejected, human.Plural(a.Offered, "request"), reasonListIn(reasontext.Of, reasons, a.Rejected), remedy(reasons))
 	}
 	lost, reasons := int64(0), map[Reason]int64{}
 	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
@@ -88,7 +90,7 @@ func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
 	}
 	if lost > 0 {
 		found.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
-			lost, human.Plural(a.InTrace, "request"), reasonList(reasons, lost), remedy(reasons))
+			lost, human.Plural(a.InTrace, "request"), reasonListIn(reasontext.Of, reasons, lost), remedy(reasons))
 	}
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		found.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
@@ -180,4 +182,4 @@ func (s *Summary) findIdleBuckets() {
 	}
 }
 
-var seeReasons = advice.Declare("", "see the column reason in per_request.csv (--out)")
+var seeReasons = advice.On("", "see the column reason in per_request.csv (--out)")

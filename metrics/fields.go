@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // field is a key of a JSON object and a pointer to its value.
@@ -93,7 +95,7 @@ func readFields(object []byte, fields []field) error {
 			case ifSet, added:
 				continue
 			}
-			return fmt.Errorf("%s: missing", f.key)
+			return usererr.New("the field %s is missing", f.key)
 		}
 		if err := json.Unmarshal(text, f.pointer()); err != nil {
 			return fmt.Errorf("%s: %w", f.key, err)

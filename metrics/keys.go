@@ -2,11 +2,11 @@ package metrics
 
 import (
 	"encoding/json"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/tier"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // MarshalJSON writes the keys of summary.json, always in the same order.
@@ -28,7 +28,9 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	if head.Schema != SummarySchema || head.Version != SummaryVersion {
-		return fmt.Errorf("schema %q version %d: want %q version %d", head.Schema, head.Version, SummarySchema, SummaryVersion)
+		return usererr.New("a summary must have the schema %q version %d, but this has %q version %d",
+			SummarySchema, SummaryVersion, head.Schema, head.Version).
+			Remedy("Name the summary.json of a run, and use the release of Reprise that wrote it, or a later one.")
 	}
 	*s = (Summary{})
 	if head.SLA != nil {

@@ -83,7 +83,7 @@ func (t *Tally) close(a *Accounting, run Run) error {
 	a.InTrace = run.InTrace
 	for why, n := range run.NotReleased {
 		if _, ok := Code(why); !ok {
-			return fmt.Errorf("requests not released: reason %q: want one of %q", why, reasons)
+			return fmt.Errorf("requests were not released for the reason %q, which is none of %q", why, reasons)
 		}
 		a.NotReleased += n
 		a.countReason(notReleased, why, n)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -63,26 +65,44 @@ func (s *SLA) For(class string) SLA {
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s *SLA) Validate() error {
-	const wantBound = "at least one of ttft_ms, tpot_ms and e2e_ms"
 	var p setting.Problems
 	s.checkBounds(&p, "", "itl_ms")
-	p.Check(s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "a share above 0 and at most 1, such as 0.95")
+	invalid.CheckFraction(&p, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
 	own := s.OwnTargets()
 	for i, c := range own {
 		at, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
 		bounds.checkBounds(&p, at+".", "tpot_ms")
-		p.Check(bounds != SLA{}, at, "no SLO", wantBound)
+		if bounds == (SLA{}) {
+			noLimit := usererr.New("%s sets no latency limit", usererr.This).Remedy("Give the class ttft_ms, tpot_ms or e2e_ms, or remove it.")
+			p.Add(invalid.Setting(at, "no SLO", noLimit))
+		}
+
 		first := slices.IndexFunc(own, func(o ClassSLA) bool { return o.Name == c.Name })
-		p.Check(c.Name != "" && first == i, at+".name", c.Name, "the name of a class, once")
+		p.Check(c.Name != "", at+".name", c.Name, "the name of a class")
+		if c.Name != "" && first != i {
+			repeated := usererr.New("%s repeats the class %q", usererr.This, c.Name).Remedy("Put all limits of a class into one entry.")
+			p.Add(invalid.Setting(at+".name", c.Name, repeated))
+		}
 	}
 	if ms := s.MakespanMs; ms != nil {
-		p.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite number above 0")
+		p.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite time above 0 ms")
 	}
 	if x := s.Slowdown; x != nil {
-		p.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite number of at least 1, such as 1.5 for half as long again")
+		p.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite slowdown of at least 1 (1.5 is half as long again)")
 	}
-	p.Check(len(own) > 0 || s.For("") != SLA{} || s.BoundsTasks(), "sla", "no SLO", wantBound+", or makespan_ms or slowdown for tasks")
+	if len(own) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
+		p.Add(invalid.Setting("sla", "no SLO", s.missingLimit()))
+	}
 	return p.Err()
+}
+
+// missingLimit is the message for an SLO that limits nothing.
+func (s *SLA) missingLimit() *usererr.Error {
+	if s.Attain != nil {
+		return usererr.Needs(usererr.Key("sla.attain"), "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
+	}
+	return usererr.New("%s sets no limit", usererr.This).
+		Remedy("Give it ttft_ms, tpot_ms or e2e_ms, or for tasks makespan_ms or slowdown.")
 }
 
 func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
@@ -91,7 +111,7 @@ func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
 		bound *float64
 	}{{"ttft_ms", s.TTFTMs}, {tpotKey, s.ITLMs}, {"e2e_ms", s.E2EMs}} {
 		if b.bound != nil {
-			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, prefix+b.key, *b.bound, "a finite number above 0")
+			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, prefix+b.key, *b.bound, "a finite time above 0 ms")
 		}
 	}
 }

@@ -124,7 +124,7 @@ func (t *Tally) check(r *Row) error {
 	case r.Status == Open:
 		return fmt.Errorf("it has not ended")
 	case r.Reason != "" && !known:
-		return fmt.Errorf("reason %q: want one of %q", code, reasons)
+		return fmt.Errorf("its reason %q is none of %q", code, reasons)
 	case r.Reason == "" && r.Status != Completed:
 		return fmt.Errorf("it is %s without a reason", r.Status)
 	case int(r.Bucket) >= len(t.groups):

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -25,19 +27,27 @@ func (w Window) Validate() error {
 	const longest = 1e12
 	var p setting.Problems
 	if s := w.Seconds; s != nil {
-		p.Check(*s > 0 && *s <= longest, "window_s", *s, "a number of seconds above 0, at most 1e+12")
+		p.Check(*s > 0 && *s <= longest, "window_s", *s, "above 0 and at most 1,000,000,000,000 seconds")
 	}
 	if w.WarmUp == nil {
 		return p.Err()
 	}
 	n, s := w.WarmUp.Tasks, w.WarmUp.Seconds
-	p.Check(n != nil || s != nil, "warm_up", "empty", "tasks or seconds")
+	if n == nil && s == nil {
+		needs := usererr.Needs(usererr.This, "a number of tasks or of seconds").
+			Remedy("Add one, such as %s, or remove the section.", usererr.Sibling("warm_up.tasks").To(100))
+		p.Add(invalid.Setting("warm_up", "empty", needs))
+	}
 	if n != nil {
-		p.Check(*n >= 0, "warm_up.tasks", *n, "at least 0")
+		p.Check(*n >= 0, "warm_up.tasks", *n, "at least 0 tasks")
 	}
 	if s != nil {
-		p.Check(*s >= 0 && *s <= longest, "warm_up.seconds", *s, "a number from 0 to 1e+12")
-		p.Check(n == nil, "warm_up.seconds", *s, "either tasks or seconds, not both")
+		p.Check(*s >= 0 && *s <= longest, "warm_up.seconds", *s, "from 0 to 1,000,000,000,000 seconds")
+	}
+	if s != nil && n != nil {
+		conflict := usererr.Conflict(usererr.This, usererr.Sibling("warm_up.tasks")).Because("both end the warm-up").
+			Remedy("Remove one of them.")
+		p.Add(invalid.Setting("warm_up.seconds", *s, conflict))
 	}
 	return p.Err()
 }

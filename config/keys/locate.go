@@ -2,6 +2,8 @@ package keys
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -21,7 +23,7 @@ func (r *Reading) Locate(e *setting.Error) *Problem {
 		name.Place = origin.At
 	}
 
-	problem := r.problemOf(origin.At, e.Field, name, isGiven, e.Message())
+	problem := r.problemOf(origin, e.Field, name, isGiven, e.Message())
 	problem.cause = e.Cause
 	return problem
 }
@@ -32,11 +34,11 @@ func (r *Reading) refuse(origin Origin, key string, message *usererr.Error) {
 		r.problems = append(r.problems, newProblem(origin.At, key, message))
 		return
 	}
-	r.problems = append(r.problems, r.problemOf(origin.At, key, r.nameAt(origin, key), true, message.ForSetting(key)))
+	r.problems = append(r.problems, r.problemOf(origin, key, r.nameAt(origin, key), true, message.ForSetting(key)))
 }
 
 // problemOf names the settings in the message about a key. It looks the names up at once, since the reading may go on.
-func (r *Reading) problemOf(at, key string, name usererr.Name, isGiven bool, message *usererr.Error) *Problem {
+func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGiven bool, message *usererr.Error) *Problem {
 	namesByKey := map[string]usererr.Name{}
 	message = message.Named(func(mentioned string) usererr.Name {
 		if _, isKnown := namesByKey[mentioned]; !isKnown {
@@ -48,16 +50,23 @@ func (r *Reading) problemOf(at, key string, name usererr.Name, isGiven bool, mes
 		return namesByKey[mentioned]
 	})
 
-	// A key that the statement leaves out stands before it. A flag is in sight on the command line.
+	// A key that the statement leaves out stands before it, unless a flag set it, which is in sight on the command line.
 	_ = message.Statement()
-	_, isMentioned := namesByKey[key]
-	isFlag := name.Place == "" && strings.HasPrefix(name.Text, "--")
-	if isGiven && !isMentioned && !isFlag {
+	_, mentionsKey := namesByKey[key]
+	mentionsPart := slices.ContainsFunc(slices.Collect(maps.Keys(namesByKey)), func(other string) bool { return isBelow(other, key) })
+	flag, _, _ := strings.Cut(origin.At, " ")
+	isSetByFlag := strings.HasPrefix(flag, "--") && !isKeyValueFlag(flag) && origin.Kind != Server
+
+	switch {
+	case mentionsKey || !isGiven:
+	case isSetByFlag:
+		name.Place = ""
+	case !mentionsPart:
 		message = usererr.New("%s: %w", name.Text, message)
 	}
 
 	problem := newProblem(name.Place, key, message)
-	problem.At = at
+	problem.At = origin.At
 	return problem
 }
 

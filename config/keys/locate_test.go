@@ -29,7 +29,7 @@ func TestASettingHasTheNameUnderWhichItWasGiven(t *testing.T) {
 		{keys.Flag, "--trees", "garden.trees=1", "--trees", "--trees", "", "--trees 2"},
 		{keys.Flag, "--lift", "lift=true", "--trees", "--trees", "", "--trees 2"},
 		{keys.Flag, "--lawn", "garden.trees=0", "--trees", "--trees", "", "--trees 2"},
-		{keys.Flag, "--wood", "garden.trees=9", "--wood: garden.trees", "garden.trees (--wood)", "--wood: garden.trees: ", "--trees 2"},
+		{keys.Flag, "--wood", "garden.trees=9", "--wood: garden.trees", "garden.trees (--wood)", "", "--trees 2"},
 		{keys.Argument, "--set garden.trees=1", "garden.trees=1", "garden.trees", "garden.trees", "garden.trees: ", "--set garden.trees=2"},
 		{keys.Argument, "--set garden.oaks=1", "garden.oaks=1", "garden.oaks", "garden.oaks", "garden.oaks: ", "--set garden.oaks=2"},
 		{keys.File, "h:1:2", "garden.trees=1", "h:1:2: garden.trees", "garden.trees (h:1:2)", "h:1:2: garden.trees: ", "--trees 2"},

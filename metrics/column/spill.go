@@ -2,9 +2,10 @@ package column
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"unsafe"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // ErrStorage is wrapped by errors of the temporary file. Samples are then lost, and queries fail.
@@ -47,7 +48,8 @@ func write[T float64 | run](s *Spill, items []T) (offset int64, err error) {
 		_, err = s.file.WriteAt(raw, offset)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w after %d bytes: %w; make room there, or name another folder in TMPDIR", ErrStorage, s.size, err)
+		return 0, usererr.New("%w after %d bytes (%w)", ErrStorage, s.size, err).
+			Remedy("Make room there, or name another folder in TMPDIR.")
 	}
 	s.size += int64(len(raw))
 	return offset, nil
@@ -56,7 +58,7 @@ func write[T float64 | run](s *Spill, items []T) (offset int64, err error) {
 // read fills items from the file at offset.
 func read[T float64 | run](s *Spill, offset int64, items []T) error {
 	if _, err := s.file.ReadAt(rawBytes(items), offset); err != nil {
-		return fmt.Errorf("%w: reading back: %w", ErrStorage, err)
+		return usererr.New("%w, because it cannot be read back (%w)", ErrStorage, err)
 	}
 	return nil
 }

@@ -28,13 +28,13 @@ func Of(v any) (list []Parameter) {
 	}
 	s := reflect.Indirect(reflect.ValueOf(v))
 	if s.Kind() != reflect.Struct {
-		panic(fmt.Sprintf("Parameters: %T: want a struct", v))
+		panic(fmt.Sprintf("Parameters must be a struct, but is %T", v))
 	}
 	for i := range s.NumField() {
 		f := s.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 		if name == "" || !f.IsExported() || !slices.Contains(kinds, f.Type.Kind()) {
-			panic(fmt.Sprintf("Parameters: %T.%s: want an exported float64, int, bool or string with a yaml tag", v, f.Name))
+			panic(fmt.Sprintf("Parameters: %T.%s must be an exported float64, int, bool or string with a yaml tag", v, f.Name))
 		}
 		list = append(list, Parameter{name, s.Field(i).Interface()})
 	}

@@ -60,7 +60,7 @@ func findingsOf(r *compare.Result) (all metrics.Findings) {
 		}
 	}
 	all.Join(r.Findings...)
-	return withReasonsInWords(all)
+	return all
 }
 
 // Differences formats differences on one line.

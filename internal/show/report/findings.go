@@ -81,5 +81,5 @@ func attribute(sources []findingSource) (all metrics.Findings) {
 			all[i].Text = strings.Join(names[i], ", ") + ": " + f.Text
 		}
 	}
-	return withReasonsInWords(all)
+	return all
 }

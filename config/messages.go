@@ -1,0 +1,37 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// The messages that several checks share. usererr.This is the setting at fault.
+
+// conflictWith says that the setting cannot be used with another key.
+func conflictWith(otherKey, reason string) *usererr.Error {
+	return usererr.Conflict(usererr.This, usererr.Key(otherKey)).Because("%s", reason).Remedy("Remove one of them.")
+}
+
+// needsTokenBytes says that the setting depends on the size of a token's KV cache, which is unknown.
+func needsTokenBytes(reason string) *usererr.Error {
+	return usererr.Needs(usererr.This, "the size of a token's KV cache").Because("%s", reason).
+		Remedy("Add a model and a GPU, such as %s, or set %s.", exampleHardware("llama-3.1-8b"), usererr.Key("engine.kv_cache_bytes_per_token")).
+		Remedy("Or remove %s.", usererr.This)
+}
+
+// exampleHardware returns the arguments that put a model on a GPU.
+func exampleHardware(model string) fmt.Stringer {
+	return usererr.Words("%s %s", usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To("h100"))
+}
+
+// damagedRun refuses a run.json that no version of Reprise has written like that.
+func damagedRun(file, format string, args ...any) error {
+	return usererr.New(format, args...).At(file).Remedy("Use the file as Reprise wrote it, or give a configuration and a trace instead.")
+}
+
+// unreadableArguments refuses the arguments that a server has reported or logged.
+func unreadableArguments(source string, err error) error {
+	return usererr.New("in the server's arguments, %w", err).At(source)
+}

@@ -1,0 +1,29 @@
+// Package reasontext words the reasons for which requests are not served. Findings and reports use these words, and
+// tables for programs keep the codes of package metrics.
+package reasontext
+
+import (
+	"cmp"
+	"strings"
+)
+
+// wordsByCode has the reasons whose codes are no plain words.
+var wordsByCode = map[string]string{
+	"no_bucket":          "a length that no bucket takes",
+	"needs_blocks":       "lack of KV cache",
+	"needs_budget":       "a prompt above the token budget",
+	"max_model_len":      "a prompt beyond the context length",
+	"context_clipped":    "cut at the context length",
+	"time_cap":           "the time limit",
+	"limit":              "the limit on requests",
+	"predecessor_failed": "the loss of an earlier call",
+	"before_snapshot":    "a start in mid-task",
+	"unknown_tokens":     "missing token ids",
+	"outside_vocabulary": "token ids that the model lacks",
+	"client_limit":       "the client's limit on files or ports",
+}
+
+// Of words the code of a reason.
+func Of(code string) string {
+	return cmp.Or(wordsByCode[code], strings.ReplaceAll(code, "_", " "))
+}
