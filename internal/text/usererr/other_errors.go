@@ -36,3 +36,14 @@ func List[E error](heading string, errs []E, numOmitted int) string {
 	}
 	return strings.Join(lines, newIndentedLine)
 }
+
+// Edited returns the error with its statement and each remedy changed by edit, which may hide a secret. The result has
+// no cause, because that would still hold the old text.
+func (e *Error) Edited(edit func(string) string) *Error {
+	edited := &Error{statement: fixedPhrase(edit(e.Statement())), flag: e.flag}
+	advised := e.Advice()
+	for _, line := range e.Remedies() {
+		edited = edited.withRemedy(remedy{phrase: fixedPhrase(edit(line)), isAdvice: line == advised.Text, adviceKey: advised.Key})
+	}
+	return edited
+}
