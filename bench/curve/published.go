@@ -4,19 +4,23 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 )
 
 // question is a row of the result. goal is the median error in percent that it may have.
@@ -83,20 +87,46 @@ func published(dir string) (met bool) {
 	return met && 100*refused <= mostRefusedPercent*len(all)
 }
 
-var refusedFactor = regexp.MustCompile(`(?:best factor, |passes take )(\d+\.\d+)`)
+// refusedFactor repeats a refused fit in this process, because the program writes no card for it. The factor is rounded
+// as a user would read it.
+func refusedFactor(settings []string, results ...string) (factor float64, found bool) {
+	base, err := config.LoadBase(config.Sources{Traceless: true, Set: settings})
+	if err != nil {
+		return 0, false
+	}
+	correction, err := fitting.PrepareCorrection(base, results, measured.Pace{})
+	if err != nil {
+		return 0, false
+	}
+	outcome, err := correction.Solve(context.Background())
+	if err != nil {
+		return 0, false
+	}
+
+	refusal, found := errors.AsType[*fitting.FactorError](outcome.Refusal)
+	if !found {
+		return 0, false
+	}
+	return math.Round(100*refusal.Factor) / 100, true
+}
 
 func (s sweep) score(dir string) (*scored, error) {
 	light, heavy := s.loads[0], s.loads[len(s.loads)-1]
+	lightFile := light.summary(dir, "light.json")
+	heavyFile := heavy.summary(dir, "heavy.json")
+	spread := fmt.Sprint("trace.spread=", heavy.spread/math.Sqrt(3))
+
 	r, fitted := &scored{}, "--fitted=fit.json"
-	_, r.refusal = reprise(dir, append([]string{"fit", light.summary(dir, "light.json"), heavy.summary(dir, "heavy.json"),
-		fmt.Sprint("--set=trace.spread=", heavy.spread/math.Sqrt(3)), "--out=fit.json"}, heavy.flags()...)...)
+	_, r.refusal = reprise(dir, append([]string{"fit", lightFile, heavyFile, "--set=" + spread, "--out=fit.json"}, heavy.flags()...)...)
 	if r.refusal != nil {
-		factor := refusedFactor.FindStringSubmatch(r.refusal.Error())
-		if factor == nil {
+		settings := append([]string{spread}, heavy.set...)
+		factor, found := refusedFactor(settings, filepath.Join(dir, lightFile), filepath.Join(dir, heavyFile))
+		if !found {
 			return nil, r.refusal
 		}
-		fitted = fmt.Sprint("--set=latency.speedup=", 1/must(strconv.ParseFloat(factor[1], 64)))
+		fitted = fmt.Sprint("--set=latency.speedup=", 1/factor)
 	}
+
 	var measured, predicted [][2]float64
 	for i, l := range slices.Concat(s.loads, s.others) {
 		server := heavy

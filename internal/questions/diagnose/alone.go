@@ -2,13 +2,13 @@ package diagnose
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
@@ -48,7 +48,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 			}})
 		}
 		if err != nil {
-			return fmt.Errorf("with each call alone: %w", err)
+			return usererr.New("the calls cannot be simulated one at a time: %w", err)
 		}
 	}
 	if len(sample) > 0 {

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -52,8 +52,9 @@ func (d *diagnoser) openTrace() (err error) {
 
 func (d *diagnoser) checkDigest(digest string) error {
 	if stored := d.run.Info.Traces; len(stored) != 1 || stored[0].Digest != digest {
-		return fmt.Errorf("--trace: %s: its digest is not that in %s: want the trace of that run, unchanged",
-			strings.Join(d.options.Trace, ", "), filepath.Join(d.dir, rundir.InfoFile))
+		return usererr.New("--trace %s is not the trace of this run", strings.Join(d.options.Trace, ", ")).
+			Because("its digest differs from that in %s", filepath.Join(d.dir, rundir.InfoFile)).
+			Remedy("Give the trace that the run used, unchanged.")
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestARunIsDiagnosedOnlyOnItsOwnTrace(t *testing.T) {
 	expect.Says(t, "given", notesOf(t, dir, Options{Trace: []string{moved}}), "more than 1 requests* --trace ")
 	expect.Says(t, "absent", notesOf(t, dir, Options{Trace: []string{log}}), "no such file")
 	must(t, os.WriteFile(moved, []byte("timestamp_ms,input_tokens,output_tokens\n0,1,1\n"), 0o666))
-	expect.Says(t, "another", notesOf(t, dir, Options{Trace: []string{moved}}), "its digest is not that in")
+	expect.Says(t, "another", notesOf(t, dir, Options{Trace: []string{moved}}), "its digest differs from that in")
 }
 
 func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {

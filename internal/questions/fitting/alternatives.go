@@ -3,7 +3,6 @@ package fitting
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,7 +64,7 @@ func (f *fitter) nameAlternatives(ctx context.Context, o *Outcome) {
 	switch {
 	case err != nil: // the fit's own verdict stands
 	case c.ImageAdvice() != "" && o.Refusal != nil:
-		o.Refusal = errors.New(c.ImageAdvice())
+		o.Refusal = c.imageDoubt()
 		o.Findings = nil // they blame the server for the same misfit
 	case c.ImageAdvice() != "":
 		first.Add("description_in_doubt", "%s", c.ImageAdvice())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -72,7 +72,7 @@ func (c *Check) judgeLoad(s *Speed) {
 	c.Findings.Join(s.ofImages...)
 	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(l.Figures.InputTokens))...)
 	if l.Doubt.Text != "" {
-		c.Findings.Add("times_in_doubt", "In %s, %s.", l.Name, l.Doubt.Text)
+		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
 	if c.servers.speculation() == nil && l.Drafts.ChunkTokens > measured.SeveralTokens {
 		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
@@ -83,7 +83,12 @@ func (c *Check) judgeLoad(s *Speed) {
 	}
 }
 
-var errNoRange = errors.New("no range of real servers is known for these latency settings: want the calibrated roofline")
+var (
+	errNoRange = usererr.New("the speed cannot be judged, because no range of real servers is known for these latency settings").
+			Remedy("Remove your own settings under latency, so that the calibrated roofline model applies.")
+	errNoSimulatedTime = usererr.New("the simulation gives no time to compare with the measurement").
+				Remedy("Measure requests with several output tokens.")
+)
 
 // passRange returns the factors on the predicted passes that real servers have under a load.
 func (s *servers) passRange(l *measured.Load) (r calibration.Range, ok bool) {
@@ -127,7 +132,7 @@ func (s *servers) speedAt(ctx context.Context, l *measured.Load) (*Speed, error)
 	speed.Throughput = expect(l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
 	_, primary := speed.Primary()
 	if primary == nil {
-		return nil, fmt.Errorf("%s: the simulation gives no time for what was measured: want requests with several output tokens", l.Name)
+		return nil, errNoSimulatedTime.At(l.Name)
 	}
 	speed.judge(m.TTFTMs - usual.queueMs)
 	speed.allowForTail()

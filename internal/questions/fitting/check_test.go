@@ -165,7 +165,7 @@ func TestFiguresOverruleTheTPOTOnlyFarOutsideTheirRanges(t *testing.T) {
 func TestTheFrontEndNeedsARunWithRequests(t *testing.T) {
 	dir := t.TempDir()
 	line, err := Front(t.Context(), &fit.Card{}, []string{dir}, "")
-	want.Says(t, "no requests", fmt.Sprint(line, err), "not fitted: want a RUN with*<nil>")
+	want.Says(t, "no requests", fmt.Sprint(line, err), "not fitted: it needs the folder of a run with*<nil>")
 	broken := filepath.Dir(file(t, rundir.RequestsFile, ""))
 	line, err = Front(t.Context(), &fit.Card{}, []string{broken, dir}, "")
 	want.Says(t, "no description", fmt.Sprint(line, err), "not fitted: *(--config)<nil>")

@@ -3,7 +3,6 @@ package fitting
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 
@@ -208,7 +207,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	for range searchRounds {
 		here := probe{f.at.factor, f.meanRatio()}
 		if !(here.ratio > 0) || math.IsInf(here.ratio, 0) {
-			return errors.New("the simulation gives no time for what was measured: want requests with several output tokens")
+			return errNoSimulatedTime
 		}
 		if math.Abs(here.ratio-1) < tolerance {
 			break

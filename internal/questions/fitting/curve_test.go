@@ -117,7 +117,7 @@ func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
 	base := serversOf(t).base
 	fitted := shortLog(t, 1, 1000, small("latency.speedup=0.8", "latency.request_us=0"))
 	_, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: fitted})
-	want.Says(t, "a copy", err, "want runs that differ")
+	want.Says(t, "a copy", err, "are copies of each other")
 	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: shortLog(t, 1, 1001, small("latency.speedup=0.4", "latency.request_us=0"))})
 	want.NoError(t, err)
 	o, err := c.Solve(t.Context())

@@ -12,6 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -44,9 +46,13 @@ func (s *servers) checkDrafts(l *measured.Load) error {
 	described := s.speculation()
 	switch {
 	case described == nil && l.Drafts.Used:
-		return fmt.Errorf("%s was measured with speculative decoding, which would be mistaken for faster forward passes: %s", l.Name, describeDrafts)
+		return usererr.New("%s was measured with speculative decoding, which would be mistaken for faster forward passes", l.Name).
+			Remedy("Give the server's command with --server-command, or add " +
+				"--set engine.speculative.method=METHOD --set engine.speculative.num_speculative_tokens=N")
 	case described != nil && l.Drafts.AcceptanceLength > float64(1+described.NumTokens):
-		return fmt.Errorf("%s got %.2f tokens from each forward pass, more than %d draft tokens can give: want the real engine.speculative.num_speculative_tokens", l.Name, l.Drafts.AcceptanceLength, described.NumTokens)
+		return usererr.New("%s got %.2f tokens from each forward pass, more than %s can give",
+			l.Name, l.Drafts.AcceptanceLength, human.Plural(described.NumTokens, "draft token")).
+			Remedy("Give the server's real number with --set engine.speculative.num_speculative_tokens=N")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -24,14 +25,14 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 		return err == nil
 	})
 	if i < 0 {
-		return notFitted + "want a RUN with " + rundir.RequestsFile, nil
+		return notFitted + "it needs the folder of a run with " + rundir.RequestsFile, nil
 	}
 	point, err := loadPoint(runs[i], configFile)
 	switch {
 	case err != nil && configFile != "":
 		return "", err
 	case err != nil:
-		return notFitted + err.Error() + " (--config)", nil
+		return notFitted + usererr.Of(err).Statement() + " (--config)", nil
 	}
 	card.Front, err = fit.FrontEnd(point.Requests, func(front *latency.Front) ([]fit.Request, error) {
 		card.Front = front
@@ -45,7 +46,7 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 		return point.SimulateFitted(ctx, m)
 	})
 	if err != nil {
-		return notFitted + err.Error(), ctx.Err()
+		return notFitted + usererr.Of(err).OneLine(), ctx.Err()
 	}
 	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token", card.Front.Ms, 1000*card.Front.TokenMs), nil
 }

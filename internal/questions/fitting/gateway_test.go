@@ -63,7 +63,7 @@ func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 
 func TestOneNameIsNoEvidenceOfOneInstance(t *testing.T) {
 	log := logOf(t, served(t, 30, 4, small()), "ttft_ms", "latency_ms", "pod")
-	if _, err := correct(t, log, small()[:3]); err == nil || !strings.Contains(err.Error(), "want --instances") {
+	if _, err := correct(t, log, small()[:3]); err == nil || !strings.Contains(err.Error(), "Add their number with --instances") {
 		t.Errorf("got %v", err)
 	}
 }

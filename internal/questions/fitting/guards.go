@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/metrics"
@@ -69,10 +70,10 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 	factor, requests := f.at.factor, 0
 	for i, l := range f.loads {
 		if l.Doubt.Text != "" && !l.Doubt.Coarse && isRefusedFactor(factor) {
-			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
+			return nil, l.Doubt.Message().At(l.Name)
 		}
 		if l.Doubt.Text != "" {
-			found.Add("times_in_doubt", "In %s, %s.", l.Name, l.Doubt.Text)
+			found.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 		}
 		f.compareServer(l, &found)
 		f.judgeDrafts(l, &found)
@@ -86,26 +87,20 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 	}
 	hitsExplain := factor < 1 && found.Has("reuse_differs") // Cache hits are likelier than a wrong GPU.
 	if isRefusedFactor(factor) {
-		size := Factor(factor)
-		if distance(factor) >= largestFactor {
-			size = "at least " + size
-			if factor < 1 {
-				size = "at most " + Factor(factor)
-			}
+		check := checkDescription + f.neighbours(ctx)
+		switch {
+		case distance(factor) < largestFactor:
+			return found, &FactorError{factor, f.refuseFactor(factor, Factor(factor), check, hitsExplain)}
+		case factor < 1:
+			return found, f.refuseFactor(factor, "at most "+Factor(factor), check, hitsExplain)
 		}
-		cause := wrongDescription
-		if hitsExplain {
-			cause = "the prompts hit the prefix cache (state --shared-prefix), or " + cause
-		}
-		return found, f.refuseFactor(factor, size, cause, checkDescription+f.neighbours(ctx))
-	}
-	best := "factor, " + Factor(factor)
-	if f.at.terms != terms.None {
-		best = "curve"
+		return found, f.refuseFactor(factor, "at least "+Factor(factor), check, hitsExplain)
 	}
 	if l, off := f.worstLoad(); off > maxMedianError {
-		return found, fmt.Errorf("%s: with the best %s, the %s %s is still off by %s, so the stated configuration is probably wrong. %s, and that all files are from the same servers",
-			l.Name, best, l.StatisticOf(primaryMetric(l).name), primaryMetric(l).name, human.Percent(off), checkDescription)
+		if f.at.terms != terms.None {
+			return found, refuseMisfit(l, "curve", off)
+		}
+		return found, &FactorError{factor, refuseMisfit(l, "factor, "+Factor(factor), off)}
 	}
 	if isDoubtedFactor(factor, f.inRange) && !hitsExplain {
 		var doubt metrics.Findings
@@ -135,10 +130,35 @@ func (f *fitter) isInRange(before []simulated) bool {
 
 const wrongDescription = "the stated configuration is probably wrong"
 
-// refuseFactor words the refusal of a factor, which is shown as size.
-func (s *servers) refuseFactor(factor float64, size, cause, check string) error {
+// FactorError is the refusal of a fit to requests that has found a single best factor on the passes.
+type FactorError struct {
+	Factor float64
+	error
+}
+
+// Unwrap returns the message.
+func (e *FactorError) Unwrap() error { return e.error }
+
+// refuseMisfit words the refusal of a load whose primary metric stays off with the best correction.
+func refuseMisfit(l *measured.Load, best string, off float64) error {
+	metric := primaryMetric(l).name
+	return usererr.New("with the best %s, the %s %s is still off by %s, so %s",
+		best, l.StatisticOf(metric), metric, human.Percent(off), wrongDescription).At(l.Name).
+		Remedy("%s, and that all files are from the same servers.", checkDescription)
+}
+
+// refuseFactor words the refusal of a factor, which is shown as size. check says what to check in the description.
+func (s *servers) refuseFactor(factor float64, size, check string, hitsExplain bool) error {
+	const statement = "your forward passes take %s times as long as predicted, so %s"
+	refusal := usererr.New(statement, size, wrongDescription)
+	if hitsExplain {
+		refusal = usererr.New(statement, size, "the prompts hit the prefix cache, or "+wrongDescription).
+			Remedy("If the prompts share their first N tokens, add --shared-prefix N.")
+	}
+
 	speedup := cmp.Or(s.plan.Pools[0].Latency.Speedup, 1) / factor
-	return fmt.Errorf("your forward passes take %s times as long as predicted, so %s. %s. If you are sure of it, state --set latency.speedup=%.2g", size, cause, check, speedup)
+	return refusal.Remedy("%s.", check).
+		Remedy("If you are sure of the configuration, add --set latency.speedup=%.2g", speedup)
 }
 
 // worstLoad returns the load whose primary metric is furthest off, and that error.
@@ -246,7 +266,7 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 func (s *servers) compareServer(l *measured.Load, found *metrics.Findings) {
 	differences, err := s.point.Differences(&l.Server)
 	if err != nil {
-		found.Add("description_in_doubt", "The configuration could not be checked against %v.", err)
+		found.Add("description_in_doubt", "The configuration could not be checked against %s", usererr.Of(err).OneLine())
 	}
 	if drafts := s.speculation(); drafts != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != drafts.NumTokens {
 		differences = append(differences, serverinfo.Difference{

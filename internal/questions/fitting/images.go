@@ -9,6 +9,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -51,8 +53,14 @@ func (c *Check) ImageAdvice() string {
 	if len(c.Alternatives) == 0 || c.Alternatives[0].imageTokens == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Images would explain %s: its speed is normal with %s in each request, and the result does not say whether it had any. "+
-		"Give --images and --image-size, or --images 0 if it had none.", c.Focus().Name, c.Alternatives[0].Name)
+	return human.Capital(c.imageDoubt().OneLine())
+}
+
+// imageDoubt says that images, which are the first alternative, would explain the speed.
+func (c *Check) imageDoubt() *usererr.Error {
+	return usererr.New("images would explain %s: its speed is normal with %s in each request, and the result does not say whether it had any",
+		c.Focus().Name, c.Alternatives[0].Name).
+		Remedy("Give --images and --image-size, or --images 0 if it had none.")
 }
 
 // imageWaitMs returns how long a request waited for the images of others.

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -39,14 +39,19 @@ func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 	}
 	switch c := base.Written(); {
 	case c.Cluster.Buckets != nil, c.Cluster.Prefill != nil: // pools may name their own
-	case c.Latency.GPU == "" && !namesModel && AlsoLacking(log) != "":
-		return nil, invalid.At("--gpu", "not given: want the GPU of the server%s", AlsoLacking(log))
 	case c.Latency.GPU == "":
-		return nil, invalid.At("--gpu", "not given: want the GPU of the server, which its log does not name")
+		lacking := ""
+		if !namesModel {
+			lacking = AlsoLacking(log)
+		}
+		return nil, usererr.New("no GPU was given, and the server's log does not name it").OfFlag("--gpu").
+			Remedy("Add the server's GPU, such as --gpu h100%s.", lacking)
 	case c.Latency.ModelName == "" && log.Model() == "":
-		return nil, invalid.At("--model", "%s lacks the start-up line with the server's arguments: want --server-command or --deployment, or at least the model", log.Name)
+		return nil, usererr.New("%s lacks the start-up line with the server's arguments", log.Name).OfFlag("--model").
+			Remedy("Describe the server with --server-command or --deployment, or at least add --model.")
 	case c.Latency.ModelName == "":
-		return nil, invalid.At("--model", "not given, and the model of %s is neither in the catalogue nor on this machine: want its name there, or its config.json", log.Name)
+		return nil, usererr.New("the model of %s is neither in the catalogue nor on this machine", log.Name).OfFlag("--model").
+			Remedy(AddModel)
 	}
 	return base, nil
 }
@@ -192,7 +197,7 @@ func (l *Logged) Fit() (*Outcome, error) {
 	factor := l.Speed.Factor
 	o := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if isRefusedFactor(factor) {
-		o.Refusal = l.servers.refuseFactor(factor, Factor(factor), wrongDescription, check+namedFactors(l.neighbours()))
+		o.Refusal = l.servers.refuseFactor(factor, Factor(factor), check+namedFactors(l.neighbours()), false)
 	} else if isDoubtedFactor(factor, l.isInRange()) {
 		o.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", check, namedFactors(l.neighbours()))
 	}

@@ -2,12 +2,12 @@ package fitting
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -32,7 +32,8 @@ func (s *LogSpeed) Name() string {
 	return "mean TPOT"
 }
 
-var errFewLines = errors.New("too few of its logging intervals are usable: want two more minutes under load")
+var errFewLines error = usererr.New("too few of its logging intervals are usable").
+	Remedy("Give a log with at least two more minutes under load.")
 
 // batch is a sample as the latency model sees it.
 type batch struct {
@@ -46,10 +47,11 @@ type batch struct {
 // logSpeed compares the samples of a log with the latency model.
 func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	if log.Samples == 0 {
-		return nil, errors.New("the log has no throughput lines: " + log.WhyNoSamples())
+		return nil, usererr.New("the log has no throughput lines: %s", log.WhyNoSamples())
 	}
 	if feature := s.hidesSpeed(log); feature != "" {
-		return nil, errors.New(feature + " hides the time of a forward pass: want a benchmark's result or a request log")
+		return nil, usererr.New("%s hides the time of a forward pass", feature).
+			Remedy("Give a benchmark's result or a request log instead.")
 	}
 	pool := &s.plan.Pools[0]
 	cache := cmp.Or(log.CacheTokens, float64(pool.Longest()))

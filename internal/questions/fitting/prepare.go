@@ -1,12 +1,12 @@
 package fitting
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -42,7 +42,8 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil { // with an input, it describes other traffic
 		spread = t.Spread
 		if !(*spread >= 0 && *spread <= widestSpread) {
-			return nil, fmt.Errorf("trace.spread: %v: want 0 to %v for a summary, or a result with each request", *spread, widestSpread)
+			return nil, usererr.Invalid("trace.spread", *spread, usererr.Words("from 0 to %v for a benchmark's summary", widestSpread)).
+				Remedy("For a wider spread, remove the setting and give a result that lists each request.")
 		}
 		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
 	}
@@ -90,10 +91,12 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 	}
 	for _, l := range c.loads {
 		if l.Doubt.Impossible {
-			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
+			return nil, l.Doubt.Message().At(l.Name)
 		}
 		if !l.Benchmark && l.Instances == 0 && s.stated == 0 {
-			return nil, fmt.Errorf("%s: the number of instances that served it is not known, and cannot be fitted: want --instances, or a column instance, pod or upstream that names several: a single name may be that of a Service", l.Name)
+			return nil, usererr.New("%s does not say how many instances served it", l.Name).
+				Remedy("Add their number with --instances N.").
+				Remedy("Or add a column instance, pod or upstream. It must name several, because a single name may be that of a Service.")
 		}
 		if err := s.checkDrafts(l); err != nil {
 			return nil, err

@@ -2,12 +2,12 @@ package fitting
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -27,7 +27,8 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 		return nil, err
 	}
 	if len(c.loads) <= len(r.Fitted) {
-		return nil, fmt.Errorf("%s: want runs that differ, as reprise fit --target wrote them", filepath.Dir(r.HeldOut))
+		return nil, usererr.New("some runs in %s are copies of each other", filepath.Dir(r.HeldOut)).
+			Remedy("Measure again with reprise fit --target URL and another --out.")
 	}
 	for _, l := range c.loads {
 		l.RandomTokens = r.Random

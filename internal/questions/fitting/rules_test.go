@@ -114,6 +114,24 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 	}
 }
 
+func TestARefusalCarriesItsFactorUnlessThatIsOnlyABound(t *testing.T) {
+	s := serversOf(t)
+	for _, c := range []struct {
+		factor, simulatedTPOTMs float64
+		hasFactor               bool
+	}{{3.05, 10, true}, {1.1, 8, true}, {largestFactor, 10, false}} {
+		f := exactFit(s)
+		f.at.factor = c.factor
+		f.current[0].medians.TPOTMs = c.simulatedTPOTMs
+
+		_, err := f.judge(t.Context())
+		refusal, hasFactor := errors.AsType[*FactorError](err)
+		if err == nil || hasFactor != c.hasFactor || (hasFactor && refusal.Factor != c.factor) {
+			t.Errorf("%+v: got %#v", c, err)
+		}
+	}
+}
+
 func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 	s := serversOf(t)
 	for i, c := range []struct {
@@ -396,7 +414,7 @@ func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 	const pair = "latency.gpu=h100 latency.model_name=llama-3.1-8b cluster.prefill.num_instances=1 cluster.decode.num_instances=2 "
 	for set, text := range map[string]string{
-		"":                                       "--gpu, --model: not set",
+		"":                                       "the model and the GPU*were not given",
 		pair + "cluster.decode.latency.gpu=h200": "differ in GPU, model or engine",
 		pair:                                     "3 true false",
 		pair + "cluster.decode.engine.tensor_parallel_size=2": "3 true true",

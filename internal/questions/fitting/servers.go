@@ -3,7 +3,6 @@ package fitting
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -62,7 +62,8 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	namesHardware := written.Latency.GPU != "" || written.Latency.ModelName != ""
 	hasOwnPools := written.Cluster.Buckets != nil || written.Cluster.Prefill != nil
 	if !namesHardware && !hasOwnPools {
-		return nil, errors.New("--gpu, --model: not set: want those of the measured servers, here or by --server-command or --config")
+		return nil, usererr.New("the model and the GPU of the measured servers were not given").
+			Remedy("Add them, such as --model llama-3.1-8b --gpu h100. --server-command or --config can also describe the servers.")
 	}
 	point, err := base.Resolve()
 	if err != nil {
@@ -73,10 +74,11 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	for i := range s.plan.Pools {
 		p := &s.plan.Pools[i]
 		if p.Latency.Model != "roofline" || !predict.Hardware(p.Latency) {
-			return nil, fmt.Errorf("latency.model: %q: want roofline, with --gpu and --model: measured requests can only correct that", p.Latency.Model)
+			return nil, RefuseLatencyModel(p.Latency.Model)
 		}
 		if p.GPU.Name != first.GPU.Name || p.Sharded.Model.Name != first.Sharded.Model.Name || p.Engine.Backend != first.Engine.Backend {
-			return nil, fmt.Errorf("the pools %s and %s differ in GPU, model or engine: want measurements of one kind, since one factor cannot correct both", first.Name, p.Name)
+			return nil, usererr.New("the pools %s and %s differ in GPU, model or engine, so one factor cannot correct both", first.Name, p.Name).
+				Remedy("Measure and fit each kind of server by itself.")
 		}
 		s.stated += p.Instances
 	}
@@ -247,7 +249,10 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 		switch {
 		case !compared:
 		case r.Status != metrics.Completed:
-			lost = cmp.Or(lost, fmt.Errorf("%s completed on your servers, but not on the described ones (%s): want their real memory and limits", r.Request, r.Reason))
+			if lost == nil {
+				lost = usererr.New("%s completed on your servers, but not on the described ones (%s)", r.Request, r.Reason).
+					Remedy("Give their real memory and limits, for example with --gpu, --tp and --server-command.")
+			}
 		default:
 			result.times = append(result.times, times.Of(r))
 			result.pairs = append(result.pairs, pair{times, times.Of(r), r.ArrivalMs, r.InputTokens, r.Images != nil})
@@ -284,4 +289,16 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 	result.imageWaitMs = fit.Median(imageWaitsMs)
 	result.queueMs, result.frontMs = fit.Median(queuesMs), fit.Median(frontsMs)
 	return result, nil
+}
+
+// AddModel is the remedy for a server that reports an unknown model.
+const AddModel = "Add --model with the path of its config.json, or with its name in reprise catalog models."
+
+// RefuseLatencyModel refuses servers whose latency is not predicted from their hardware.
+func RefuseLatencyModel(name string) error {
+	if name == "roofline" {
+		return usererr.New("a pool of the measured servers has no GPU and model").Remedy("Add --gpu and --model.")
+	}
+	return usererr.Invalid("latency.model", name, "roofline for a fit to measured requests").
+		Remedy("Remove latency.model, and give --gpu and --model.")
 }

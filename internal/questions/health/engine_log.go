@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Health is the answer to "is the server of this log healthy, and what limits it?". It has the fields of a [Speed].
@@ -92,7 +93,7 @@ func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Lo
 	if overloaded := log.Overloaded(); len(overloaded) > 0 {
 		cause, err := h.testLimit(ctx, server, log, overloaded[0])
 		if err != nil {
-			cause = fmt.Sprintf("The cause is not tested, because %v.", err)
+			cause = "The cause is not tested, because " + usererr.Of(err).OneLine()
 		}
 		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
 	}
@@ -105,7 +106,7 @@ func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Lo
 // speed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
 func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
 	if server.Speed == nil {
-		return human.Join(" ", steadyPace(log), fmt.Sprintf("The log does not show whether the speed is normal, because %v.", server.NoSpeed))
+		return human.Join(" ", steadyPace(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
 	}
 	slowest := server.Slowest()
 	position := h.Loads[0].TPOT.Position

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
@@ -140,8 +141,11 @@ func newFailedStart(base *config.Base, logged *enginelog.Memory) (*failedStart, 
 	if short, isShort := errors.AsType[*capacity.Shortage](err); isShort {
 		m = &short.Memory
 		cache = m.Usable - short.Needs
-	} else if err != nil || point.Plan().Pools[0].Memory == nil {
-		return nil, cmp.Or(err, errors.New("latency.model: want roofline, which plans the memory"))
+	} else if err != nil {
+		return nil, err
+	} else if point.Plan().Pools[0].Memory == nil {
+		return nil, usererr.New("a failed start can be explained only by the roofline latency model, which plans the memory").
+			Remedy("Remove latency.model, and give --gpu and --model.")
 	} else {
 		m = point.Plan().Pools[0].Memory
 		cache = m.Cache

@@ -3,7 +3,6 @@ package loadtest
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -49,11 +49,12 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	case overwrite:
 		return f, f.goBeside(loads)
 	case loads == nil && results != nil && results.Live:
-		return nil, fmt.Errorf("%s: holds the results of a live sweep without its runs: want another folder, or --overwrite", dir)
+		return nil, usererr.New("the folder %s holds the results of a live sweep without its runs", dir).Remedy(otherFolderOrOverwrite)
 	case resume:
 		return f, f.resume(loads)
 	case loads != nil:
-		return nil, fmt.Errorf("%s: holds a run: want --resume to keep it, or --overwrite", loads[0].dir)
+		return nil, usererr.New("the folder %s already holds a run", loads[0].dir).
+			Remedy("Add --resume to keep it and measure the other loads, or --overwrite to replace it.")
 	}
 	return f, nil
 }
@@ -78,7 +79,8 @@ func (f *Folder) goBeside(loads []*stored) error {
 // resume takes over the loads of an earlier sweep, unless one of them measured something else.
 func (f *Folder) resume(loads []*stored) error {
 	if other := later(f.dir); other != "" {
-		return fmt.Errorf("%s holds a later sweep than %s: want --out %[1]s to continue that one, or remove it", other, f.dir)
+		return usererr.New("%s holds a later sweep than %s", other, f.dir).
+			Remedy("Continue that one with --out %s, or remove it.", other)
 	}
 	if loads == nil {
 		return nil
@@ -94,7 +96,8 @@ func (f *Folder) resume(loads []*stored) error {
 		if !s.complete() {
 			err = s.removable()
 		} else if other := rundir.Later(s.dir); other != "" { // earlier versions overwrote load by load
-			err = fmt.Errorf("%s is from a later sweep than %s, so the folder may mix two: want --overwrite, or remove the loads of one", other, s.dir)
+			err = usererr.New("%s is from a later sweep than %s, so the folder may mix two", other, s.dir).
+				Remedy("Remove the loads of one sweep, or use --overwrite in place of --resume.")
 		} else {
 			err = f.Admit(&s.run.Info, s.dir)
 		}
@@ -257,7 +260,7 @@ func writeResults(dir string, s *study.Sweep) error {
 // before the first new one comes, so that a kill leaves no mix.
 func (f *Folder) replace(s *study.Sweep) error {
 	if !written(f.old).Equal(f.oldAt) {
-		return fmt.Errorf("%s: another sweep has written it meanwhile: want a folder for each", f.old)
+		return usererr.New("another sweep has written to %s meanwhile", f.old).Remedy("Give each sweep its own --out.")
 	}
 	if err := os.Remove(filepath.Join(f.old, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -169,7 +169,7 @@ func TestAllLoadsMeetTheSameServers(t *testing.T) {
 func TestMeasurementsAreNotReplacedUnasked(t *testing.T) {
 	dir := finished(t)
 	_, err := Open(dir, newWork(), false, false)
-	checkError(t, "a second sweep", err, "want --resume to keep it")
+	checkError(t, "a second sweep", err, "Add --resume to keep it")
 	checkError(t, "a simulation", Absent(dir), "holds the results of a live sweep")
 	checkError(t, "a simulation elsewhere", Absent(t.TempDir()), "")
 
@@ -222,7 +222,7 @@ func TestOfTwoSweepsThatOverwriteTheFirstWins(t *testing.T) {
 	_, err := first.Conclude(results(false, 0))
 	must(t, err)
 	_, err = second.Conclude(results(false, 0))
-	checkError(t, "the second", err, "another sweep has written it meanwhile")
+	checkError(t, "the second", err, "another sweep has written to")
 	if loadsOf(dir) != "4" || loadsOf(second.Dir()) != "8" {
 		t.Errorf("the loads are %q, and %q beside: want 4 and 8", loadsOf(dir), loadsOf(second.Dir()))
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -54,7 +54,7 @@ func (s *stored) open() (err error) {
 	}
 	s.run, err = rundir.Open(s.dir)
 	if err == nil && s.run.Info.Live == nil {
-		err = fmt.Errorf("%s: holds a simulation: want the folder of a replay", s.dir)
+		err = usererr.New("the folder %s holds a simulation, not a replay", s.dir).Remedy("Move it out of the sweep's folder.")
 	}
 	return err
 }
@@ -71,7 +71,7 @@ func (s *stored) complete() bool {
 // removable refuses a load that is being measured, or whose folder holds files of the user.
 func (s *stored) removable() error {
 	if linelog.InUse(filepath.Join(s.dir, rundir.JournalFile)) {
-		return fmt.Errorf("%s: is being written by a running replay", s.dir)
+		return usererr.New("%s is being written by a running replay", s.dir).Remedy("Wait until it ends, or choose another --out.")
 	}
 	_, err := rundir.Create(s.dir, true) // it writes nothing to a folder that exists
 	return err
@@ -132,8 +132,10 @@ func Absent(dir string) error {
 	if !gjson.GetBytes(head, "live").Bool() {
 		return nil
 	}
-	return fmt.Errorf("--out: %s: holds the results of a live sweep: want another folder, or --overwrite", dir)
+	return usererr.New("the folder %s holds the results of a live sweep", dir).Remedy(otherFolderOrOverwrite)
 }
+
+const otherFolderOrOverwrite = "Choose another --out, or add --overwrite."
 
 // recordFile is the name of a [record].
 const recordFile = "replays.json"
@@ -156,7 +158,7 @@ func readRecord(dir string) (r record, err error) {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil {
-		return r, fmt.Errorf("%s: %w: want the file as the sweep wrote it, or none", path, err)
+		return r, usererr.New("%s cannot be read: %w", path, err).Remedy("Restore the file as the sweep wrote it, or remove it.")
 	}
 	return r, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -66,8 +67,13 @@ type Mismatch struct {
 	Dir          string // run folder of the earlier load
 }
 
-func (m *Mismatch) Error() string {
-	return fmt.Sprintf("%s: %s: want %s as in %s", m.Key, cmp.Or(m.Is, "not set"), cmp.Or(m.Was, "it unset"), m.Dir)
+func (m *Mismatch) Error() string { return m.Message().Error() }
+
+// Message returns the error as a statement and its remedy.
+func (m *Mismatch) Message() *usererr.Error {
+	return usererr.New("the loads of a sweep must be comparable, but %s is %s, and was %s in %s",
+		m.Key, cmp.Or(m.Is, "not set"), cmp.Or(m.Was, "not set"), m.Dir).
+		Remedy("Use the earlier value, or start a new sweep with another --out.")
 }
 
 // facts are values that must agree between loads, by their dotted keys.

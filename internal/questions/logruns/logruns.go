@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/rundir"
@@ -120,7 +121,8 @@ func (l *Set) Sources(path string, others []string) ([]*measured.Source, error) 
 	l.reader.Open = fitting.Opener(settings)
 	sources, err := l.reader.Sources(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w\nwant the folder of a run, as --out writes it, or a log with measured times, or a benchmark's result", err)
+		return nil, usererr.Of(err).
+			Remedy("Give the folder of a run, as --out writes it, a log with measured times, or a benchmark's result.")
 	}
 	return sources, nil
 }

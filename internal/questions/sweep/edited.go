@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // editable lists the files that users go on to edit. A folder remembers their checksums, so that it
@@ -38,7 +39,8 @@ func (f *Folder) checkUnedited() error {
 	}
 	for _, name := range editable {
 		if f.isEdited(name) {
-			return fmt.Errorf("--out: %s: has been edited, and would be replaced: want it moved away, another folder, or --overwrite", f.path(name))
+			return usererr.New("%s has been edited, and would be replaced", f.path(name)).
+				Remedy("Move it away, choose another --out, or add --overwrite.")
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package sweep
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -39,10 +39,10 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	}
 	f := &Folder{Dir: dir, names: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("--out: %s: is a file: want a folder", dir)
+		return nil, usererr.New("--out must be a folder, but %s is a file", dir).Remedy("Choose another --out.")
 	}
 	if f.has(rundir.InfoFile) {
-		return nil, fmt.Errorf("--out: %s: holds a run: want another folder", dir)
+		return nil, usererr.New("the folder %s already holds a run", dir).Remedy("Choose another --out.")
 	}
 	foreign := []string{f.other()}
 	if !f.has(study.TrialsDir) {
@@ -50,7 +50,8 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	}
 	for _, name := range foreign {
 		if f.has(name) && !overwrite {
-			return nil, fmt.Errorf("--out: %s: exists, and is not from this command: want another folder, or --overwrite", f.path(name))
+			return nil, usererr.New("%s already exists, and was not written by this command", f.path(name)).
+				Remedy("Choose another --out, or add --overwrite.")
 		}
 	}
 	return f, f.checkUnedited()

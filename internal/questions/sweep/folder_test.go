@@ -62,11 +62,11 @@ func TestAFolderMayHoldOnlyTheCommandsOwnResults(t *testing.T) {
 		{filepath.Join(t.TempDir(), "new"), SweepFiles, false, ""},
 		{filepath.Join(inFolder(t, "file"), "file"), SweepFiles, true, "is a file"},
 		{inFolder(t, rundir.InfoFile), SweepFiles, true, "holds a run"},
-		{inFolder(t, study.ResultsFile), SweepFiles, false, "is not from this command"},
+		{inFolder(t, study.ResultsFile), SweepFiles, false, "was not written by this command"},
 		{inFolder(t, study.ResultsFile), SweepFiles, true, ""},
 		{inFolder(t, trials, study.ResultsFile, study.SweepFile, study.ConfigFile), SweepFiles, false, ""},
-		{inFolder(t, trials, study.RecommendationFile), SweepFiles, false, study.RecommendationFile + ": exists"},
-		{inFolder(t, trials, study.SweepFile), RecommendFiles, false, study.SweepFile + ": exists"},
+		{inFolder(t, trials, study.RecommendationFile), SweepFiles, false, study.RecommendationFile + " already exists"},
+		{inFolder(t, trials, study.SweepFile), RecommendFiles, false, study.SweepFile + " already exists"},
 		{inFolder(t, trials, study.ConfigFile), RecommendFiles, false, "has been edited"},
 	} {
 		_, err := NewFolder(c.dir, c.names, c.overwrite)

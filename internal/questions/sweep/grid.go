@@ -5,12 +5,13 @@
 package sweep
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // MaxPoints limits a grid, so that its results fit in memory.
@@ -53,13 +54,14 @@ func (g Grid) Check(base *config.Base) error {
 		for i := range g {
 			size *= float64(len(g[i].Values))
 		}
-		return fmt.Errorf("the grid has %.0f points: want at most %d", size, MaxPoints)
+		return usererr.New("the grid has %s points, more than the limit of %s", human.Count(size), human.Count(MaxPoints)).
+			Remedy("Vary fewer settings, or give fewer values.")
 	}
 	owner := map[string]*keys.Axis{}
 	for i := range g {
 		axis, labels := &g[i], map[string]bool{}
-		if slices.Contains(study.OwnColumns, axis.Name) || axis.Name == "settings" || axis.Name == "findings" || slices.Index(g.Names(), axis.Name) < i {
-			return fmt.Errorf("%s: %s: want a name that no other axis and no column of the results has", axis.At, axis.Name)
+		if err := g.checkAxisName(i); err != nil {
+			return err
 		}
 		for _, v := range axis.Values {
 			changed, err := base.With(v.Set...)
@@ -67,18 +69,20 @@ func (g Grid) Check(base *config.Base) error {
 				return err
 			}
 			if labels[v.Label] {
-				return fmt.Errorf("%s: %s: %s stands twice: want each value once", axis.At, axis.Name, v.Label)
+				return usererr.New("%s has the value %s twice", axis.Name, v.Label).At(axis.At).Remedy("List each value once.")
 			}
 			labels[v.Label] = true
 			for _, leaf := range changed.Changes(base) {
 				if keys.Within(leaf.Path, "output") {
-					return fmt.Errorf("%s: %s: want another key: trials write no files", axis.At, leaf.Path)
+					return usererr.New("%s cannot be varied, because trials write no files", leaf.Path).At(axis.At).
+						Remedy("Vary another setting.")
 				}
 				if leaf.Path == Attain {
-					return fmt.Errorf("%s: %s: want another key: --attain sets it for all trials, and each row shows its attainment", axis.At, leaf.Path)
+					return usererr.New("%s cannot be varied, because all trials have the same target", leaf.Path).At(axis.At).
+						Remedy("Set it once with --attain. Each row shows its own attainment.")
 				}
 				if other := owner[leaf.Path]; other != nil && other != axis {
-					return fmt.Errorf("%s: %s: want each key in one axis: %s sets it too", axis.At, leaf.Path, other.At)
+					return usererr.New("%s is already varied by %s", leaf.Path, other.At).At(axis.At).Remedy(varyOnce)
 				}
 				owner[leaf.Path] = axis
 			}
@@ -147,4 +151,19 @@ func Settings(changed, base *config.Base) study.Object {
 		settings = append(settings, study.Member{Key: leaf.Path, Value: leaf.Value})
 	}
 	return settings
+}
+
+const varyOnce = "Vary it in one place, and list all its values there."
+
+// checkAxisName refuses an axis with the name of an earlier one, or of a column of the results.
+func (g Grid) checkAxisName(i int) error {
+	axis := &g[i]
+	switch {
+	case slices.Contains(study.OwnColumns, axis.Name), axis.Name == "settings", axis.Name == "findings":
+		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
+			Remedy("Choose another name.")
+	case slices.Index(g.Names(), axis.Name) < i:
+		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnce)
+	}
+	return nil
 }

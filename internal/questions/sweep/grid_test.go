@@ -44,14 +44,14 @@ func TestAGridIsRefusedWithItsFault(t *testing.T) {
 		want string
 	}{
 		{gridOf(t, "seed=1,2", "engine.max_num_seqs=4,8"), ""},
-		{sized(1000, 101), "has 101000 points"},
-		{sized(1000, 100), "no column of the results"},
-		{named("settings"), "want a name"}, {named("findings"), "want a name"}, {named("seed"), "want a name"},
-		{twice, "1 stands twice"},
+		{sized(1000, 101), "has 101,000 points"},
+		{sized(1000, 100), "a column of the results"},
+		{named("settings"), "cannot be named"}, {named("findings"), "cannot be named"}, {named("seed"), "seed is varied twice"},
+		{twice, "the value 1 twice"},
 		{gridOf(t, "seed=x"), "seed"},
 		{gridOf(t, "output.tokens=true"), "trials write no files"},
-		{gridOf(t, "sla.attain=0.5"), "--attain sets it"},
-		{oneKey, "axis1: seed*axis0 sets it too"},
+		{gridOf(t, "sla.attain=0.5"), "Set it once with --attain"},
+		{oneKey, "axis1: seed is already varied by axis0"},
 	} {
 		expect.Says(t, i, c.grid.Check(baseOf(t, "")), c.want)
 	}
@@ -77,15 +77,15 @@ func TestAGridSetsAKeyByItsNameOrByItsSection(t *testing.T) {
 
 func TestASearchBecomesTheLastAxis(t *testing.T) {
 	for want, axes := range map[string][]string{
-		"[seed arrival.users] true <nil>": {"arrival.users=MAX", "seed=1"},
-		"[arrival.rate seed] false <nil>": {"arrival.rate=1", "seed=max"},
-		"[] false <nil>":                  {},
-		"max is for scale":                {"arrival.speedup=max"},
-		"[arrival.rate] true <nil>":       {"arrival.rate=max,0.5,3"},
-		"loads above 0":                   {"arrival.rate=max,0"},
-		"beside it only loads":            {"arrival.users=max,0.5"},
-		"each once":                       {"arrival.rate=max,3,3.0"},
-		"in one axis only":                {"arrival.users=max", "arrival.scale=max"},
+		"[seed arrival.users] true <nil>":  {"arrival.users=MAX", "seed=1"},
+		"[arrival.rate seed] false <nil>":  {"arrival.rate=1", "seed=max"},
+		"[] false <nil>":                   {},
+		"max finds only the highest scale": {"arrival.speedup=max"},
+		"[arrival.rate] true <nil>":        {"arrival.rate=max,0.5,3"},
+		"must be numbers above 0":          {"arrival.rate=max,0"},
+		"must be whole numbers above 0":    {"arrival.users=max,0.5"},
+		"no value may be repeated":         {"arrival.rate=max,3,3.0"},
+		"only one setting at a time":       {"arrival.users=max", "arrival.scale=max"},
 	} {
 		g, err := gridOf(t, axes...).SearchLast()
 		expect.Says(t, axes, fmt.Sprint(g.Names(), g.Searches(), err), want)
@@ -98,7 +98,7 @@ func TestASearchInAClosedLoopNeedsAnSLO(t *testing.T) {
 		target     study.Target
 		want       string
 	}{
-		{Users, "trace", study.Target{}, "want --slo"}, {Scale, "concurrency", study.Target{}, "want --slo"},
+		{Users, "trace", study.Target{}, "needs an SLO*--slo"}, {Scale, "concurrency", study.Target{}, "needs an SLO*--slo"},
 		{Scale, "trace", study.Target{}, ""}, {Users, "trace", ninetyPercent, ""},
 	} {
 		expect.Says(t, c, CheckSearch(gridOf(t, "seed=1", c.axis+"=max"), c.mode, &c.target), c.want)

@@ -147,15 +147,14 @@ func (l *Lab) runBy(
 // Refusal returns the trial of an impossible point.
 func Refusal(err error) *study.Trial { return &study.Trial{Status: study.Refused, Reason: Reason(err)} }
 
-// Reason returns an error in one line, without the places where its keys were set.
+// Reason returns an error in one line, without its last full stop and the places where its keys were set.
 func Reason(err error) string {
-	problems, ok := err.(keys.Problems)
-	if !ok {
-		return strings.Join(strings.Fields(err.Error()), " ")
+	text := err.Error()
+	if problems, ok := err.(keys.Problems); ok {
+		text = ""
+		for _, p := range problems {
+			text = human.Join("; ", strings.TrimSuffix(text, "."), p.Text)
+		}
 	}
-	var texts []string
-	for _, p := range problems {
-		texts = append(texts, human.Join(": ", p.Key, p.Text))
-	}
-	return strings.Join(texts, "; ")
+	return strings.TrimSuffix(strings.Join(strings.Fields(text), " "), ".")
 }

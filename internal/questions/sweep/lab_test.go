@@ -32,7 +32,7 @@ func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 
 	s = swept(t, set+" arrival.speedup=2", Whole, "engine.block_size=-1,16")
 	expect.Same(t, "an impossible point", fmt.Sprint(s.Rows.Rows[0].Status, " ", s.Rows.Rows[1].Status, s.Load.Speedup, s.Knees), "refused ok2 []")
-	expect.Says(t, "its reason", s.Rows.Rows[0].Reason, "engine.block_size: ")
+	expect.Says(t, "its reason", s.Rows.Rows[0].Reason, "engine.block_size must be ")
 }
 
 func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
@@ -42,7 +42,7 @@ func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
 		expect.Says(t, axis, err, "engine.block_size*-1")
 		expect.Same(t, axis, strings.HasPrefix(fmt.Sprint(err), "no point of the grid"), several)
 	}
-	expect.Says(t, "a search", newLab().Prepare(base, gridOf(t, Concurrency+"=max")), "want --slo")
+	expect.Says(t, "a search", newLab().Prepare(base, gridOf(t, Concurrency+"=max")), "needs an SLO*--slo")
 }
 
 // With n slots, each request waits for the n − 1 others. Ten seconds make a short run of 20 minutes.

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -45,13 +45,28 @@ func (g Grid) SearchLast() (Grid, error) {
 	search, others := g[i], slices.Delete(slices.Clone(g), i, i+1)
 	switch {
 	case !slices.Contains(Searchable, search.Name):
-		return nil, invalid.At(search.At, "%s: want numbers: max is for scale, users, concurrency and rate", search.Name)
+		return nil, atAxis(&search, usererr.New("max finds only the highest scale, users, concurrency or rate, not %s", search.Name).
+			Remedy("List the values to try in place of max."))
 	case !hasPlainLoads(search):
-		return nil, invalid.At(search.At, "%s: want max once, and beside it only loads above 0, each once", search.Name)
+		loads := "numbers"
+		if CountsSlots(search.Name) {
+			loads = "whole numbers"
+		}
+		return nil, atAxis(&search, usererr.New("the values beside max must be %s above 0, and no value may be repeated", loads).
+			Remedy("Write them like 2,4,max."))
 	case slices.ContainsFunc(others, searches):
-		return nil, invalid.At(search.At, "%s: want max in one axis only", search.Name)
+		return nil, atAxis(&search, usererr.New("max can be used for only one setting at a time").
+			Remedy("Give the others numbers."))
 	}
 	return append(others, search), nil
+}
+
+// atAxis locates an error at the flag or the line that gave an axis.
+func atAxis(axis *keys.Axis, refusal *usererr.Error) error {
+	if flag, _, _ := strings.Cut(axis.At, " "); strings.HasPrefix(flag, "--") {
+		refusal = refusal.OfFlag(flag)
+	}
+	return refusal.At(axis.At)
 }
 
 // givenLoads returns the loads that the axis of a search names beside [Max].
@@ -131,7 +146,8 @@ func (l *Lab) prepareSearch(base *config.Base, g Grid) error {
 func CheckSearch(g Grid, mode string, target *study.Target) error {
 	axis := &g[len(g)-1]
 	if closedLoop := CountsSlots(axis.Name) || mode == workload.ModeConcurrency; closedLoop && target.SLA == nil {
-		return invalid.At(axis.At, "want --slo as well: users wait for a slow fleet, so without an SLO any number of them fits")
+		return atAxis(axis, usererr.Needs("max", "an SLO").Because("users wait for a slow fleet, so any number of them would fit").
+			Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'."))
 	}
 	return nil
 }

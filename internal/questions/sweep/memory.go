@@ -2,7 +2,6 @@ package sweep
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -40,9 +40,14 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 	}
 	fits := int(sliceShare*limit.Bytes/(scoredCallBytes+callBytes)) / 1000 * 1000
 	from, err := busiestFlag(t, float64(fits)/calls)
-	return cmp.Or(err, fmt.Errorf("the trace does not fit in memory: about %s requests need %.1f GiB, but %v: want its busiest part; "+
-		"with your file and the flags for reading it, run: reprise trace slice FILE%s --calls %d --out peak.jsonl.zst",
-		human.Count(toDigits(calls, 2)), need/liveShare/(1<<30), limit, from, fits))
+	if err != nil {
+		return err
+	}
+
+	return usererr.New("the trace does not fit in memory: about %s requests need %.1f GiB, but %v",
+		human.Count(toDigits(calls, 2)), need/liveShare/(1<<30), limit).
+		Remedy("Use its busiest part. With your file and the flags for reading it, run: "+
+			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", from, fits)
 }
 
 // busiestFlag returns --from-ms for the shortest time in which a share of the tasks arrive, or "" if they lack times.

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -44,7 +45,9 @@ func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
 func checkVariedPaths(base, varied *config.Base) error {
 	for _, path := range varied.Written().Trace.Path {
 		if path != traffic.Public(path) && !slices.Contains(base.Written().Trace.Path, path) {
-			return fmt.Errorf("%s: want no user or query in a URL that is varied: give a token in REPRISE_PROMETHEUS_TOKEN", traffic.Public(path))
+			return usererr.New("a URL that is varied cannot have a user or a query, because the results would show them").
+				At(traffic.Public(path)).
+				Remedy("Remove them, and put a token into the environment variable REPRISE_PROMETHEUS_TOKEN.")
 		}
 	}
 	return nil

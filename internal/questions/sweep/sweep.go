@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -54,7 +55,7 @@ func (l *Lab) Prepare(base *config.Base, g Grid) error {
 		first = cmp.Or(first, err)
 	}
 	if g.Size() > 1 {
-		return fmt.Errorf("no point of the grid can run; the first: %w", first)
+		return usererr.New("no point of the grid can run; the first: %w", first)
 	}
 	return first
 }

@@ -2,9 +2,10 @@ package dialect
 
 import (
 	"cmp"
-	"errors"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // SGLang is SGLang 1.0.1. Its gateways take token ids only on /generate.
@@ -99,9 +100,10 @@ func sglangDescribe(page gjson.Result, a *About) bool {
 func sglangPriorityOrder(page gjson.Result) (largestFirst bool, err error) {
 	switch enabled := page.Get("enable_priority_scheduling"); {
 	case !enabled.Exists():
-		return false, errors.New("does not say in which direction it counts them: want --worker with the servers behind it")
+		return false, usererr.New("does not say whether it serves high or low ones first").
+			Remedy("Add --worker URL for each server behind it.")
 	case !enabled.Bool():
-		return false, errors.New("ignores them: want it started with --enable-priority-scheduling")
+		return false, usererr.New("ignores them").Remedy("Start SGLang with --enable-priority-scheduling.")
 	}
 	return !page.Get("schedule_low_priority_values_first").Bool(), nil
 }

@@ -1,8 +1,9 @@
 package enginelog
 
 import (
-	"errors"
 	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // vLLM logs every 10 s by default. Lines that come sooner are of several servers, unless their gaps are regular and
@@ -59,10 +60,12 @@ func (c *cadence) add(s *Sample) {
 func (c *cadence) isOften(n int) bool { return n > byChance && 3*n > c.lines }
 
 var (
-	errRepeated = errors.New("its throughput lines are repeated: want each line once")
-	errReversed = errors.New("a part of it has the newest lines first: want all lines in one order")
-	errMixed    = errors.New("its lines cannot be assigned to servers, because those of several are mixed in only its later part: " +
-		"want each line to start with its server's name, as kubectl logs --prefix writes it")
+	errRepeated = usererr.New("the log repeats its throughput lines").
+			Remedy("Remove the duplicates, or export the log again with each line once.")
+	errReversed = usererr.New("only a part of the log has its newest lines first").
+			Remedy("Sort all lines by time.")
+	errMixed = usererr.New("the log's lines cannot be assigned to servers, because its later part mixes several without their names").
+			Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
 )
 
 // judgeTimes notes what the times of an engine's lines show, for the next reading of them.

@@ -18,12 +18,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // maxDownloadBytes limits a download, which is a log in the form of a table or a JSON document.
 const maxDownloadBytes = 1 << 30
 
-var errLargeDownload = fmt.Errorf("the download is larger than the limit of %d GiB; download a shorter period, or fewer servers", maxDownloadBytes>>30)
+var errLargeDownload = usererr.New("the download is larger than the limit of %d GiB", maxDownloadBytes>>30).
+	Remedy("Download a shorter period, or fewer servers.")
 
 // CheckSize refuses a download that is too large, without reading it. The size of a pipe or of a compressed file shows
 // only while it is read.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // A log's export is judged by its first lookAhead bytes. One that runs backwards is held whole.
@@ -50,7 +51,8 @@ func (o *lineOrder) add(line serverLine) error {
 	case o.isStreaming:
 		return o.reader.take(entryOf(line))
 	case o.textBytes > mostHeld:
-		return fmt.Errorf("more than %d MiB with the newest lines first: want the oldest first, or a shorter log", mostHeld>>20)
+		return usererr.New("the log has its newest lines first, and exceeds the limit of %d MiB for that order", mostHeld>>20).
+			Remedy("Export it with the oldest lines first, or export a shorter period.")
 	case o.reversed != nil:
 		o.holdReversed(line)
 		return nil

@@ -9,6 +9,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // These limit the memory that a log of any length takes.
@@ -73,7 +75,8 @@ func OpenAs(path, version string) (*Log, error) {
 	r.assumed = version
 	l, err := r.read(f)
 	if err == nil && l.Engine == "" && !l.Memory.Lacking {
-		return nil, fmt.Errorf("%s: a log without start-up or throughput lines: want that of vLLM or SGLang at the level INFO", path)
+		return nil, usererr.New("the log has no start-up or throughput lines of vLLM or SGLang").At(path).
+			Remedy("Give the log of the engine itself, written at the level INFO.")
 	}
 	return l, err
 }
@@ -124,7 +127,8 @@ func (r *reader) server(name string) *Server {
 		r.servers = append(r.servers, s)
 	}
 	if len(r.servers) > mostServers {
-		r.err = fmt.Errorf("more than %d servers: want the log of fewer, with only a name and a time before each line", mostServers)
+		r.err = usererr.New("the log seems to come from more than %s servers", human.Count(mostServers)).
+			Remedy("Export the log of fewer servers, with only a server's name and a time before each line.")
 	}
 	return s
 }

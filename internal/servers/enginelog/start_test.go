@@ -62,7 +62,7 @@ func TestAFileWithoutALineOfAnEngineIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.log")
 	_, err := Open(path)
 	expect.Says(t, "no file", err, "a.log")
-	for text, want := range map[string]string{plain: "", "Error: out of memory": "", post: "a.log: a log without"} {
+	for text, want := range map[string]string{plain: "", "Error: out of memory": "", post: "a.log: the log has no start-up or throughput lines"} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := Open(path)
 		expect.Says(t, "error", err, want)
@@ -76,7 +76,7 @@ func TestALogHasAtMost2048Servers(t *testing.T) {
 	}
 	read(t, text.String())
 	_, err := Read("a.log", strings.NewReader(text.String()+post), nil)
-	expect.Says(t, "one more", err, "more than 2048")
+	expect.Says(t, "one more", err, "more than 2,048")
 }
 
 func TestPythonLiteralsNest32Deep(t *testing.T) {

@@ -1,10 +1,9 @@
 package fleetcmd
 
 import (
-	"errors"
-
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Fleet is one pool of servers, or a prefill and a decode pool, with their router.
@@ -26,7 +25,8 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 	f := &Fleet{Pools: pools, RouterReplicas: found.RunningRouters()}
 	for _, r := range found.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
-			return nil, errors.New("it starts two routers that differ: want one")
+			return nil, usererr.New("the command starts two routers with different settings").
+				Remedy("Keep only the router in front of these servers.")
 		}
 		f.Router = r
 	}

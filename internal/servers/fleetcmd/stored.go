@@ -2,12 +2,12 @@ package fleetcmd
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // storedFleet is a fleet as a file keeps it.
@@ -68,7 +68,7 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 		f.Pools = append(f.Pools, servercmd.Pool{Role: p.Role, Servers: p.Servers, Commands: []*servercmd.Command{c}})
 	}
 	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
-		return fmt.Errorf("pools: the roles %q: want one pool, or a prefill and a decode pool", roles)
+		return usererr.New("pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q", roles)
 	}
 	if r := s.Router; r != nil {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})

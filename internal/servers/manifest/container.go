@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"errors"
-	"fmt"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -13,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // container is a mapping whose command may start a server or a router.
@@ -37,12 +37,12 @@ func readContainers(all *objects) (containers []*container, err error) {
 	candidates := all.places(mayStartServer)
 	if len(candidates) > maxContainers {
 		p := candidates[maxContainers]
-		return nil, p.doc.errorf(p.offset(), "more than %d containers name vLLM or SGLang: want only the objects of one fleet", maxContainers)
+		return nil, p.doc.errorAt(p.offset(), errManyContainers)
 	}
 	for _, p := range candidates {
 		c := readContainer(p)
 		if p.doc.variables > maxExpansion {
-			return nil, p.doc.errorf(p.offset(), "the commands and their variables expand too far: want at most %d MiB", maxExpansion>>20)
+			return nil, p.doc.errorAt(p.offset(), errLongCommands)
 		}
 		if c.Pools != nil || c.Routers != nil || c.err != nil {
 			containers = append(containers, c)
@@ -108,7 +108,7 @@ func readContainer(p *place) *container {
 			command.FollowMounts(mounts)
 		}
 		if templateAction.MatchString(p.Command().Value("model")) {
-			c.err = c.doc.errorf(c.offset(), "%w", errTemplate)
+			c.err = c.doc.errorAt(c.offset(), errTemplate)
 		}
 	}
 	return c
@@ -132,7 +132,7 @@ func (c *container) command() (words []script.Word, err error) {
 		}
 		for _, item := range n.items() {
 			if item.isMapping() {
-				return nil, &servercmd.Error{Word: at(item), Err: errors.New("an item of the command is a mapping: want a string, in quotes if it holds a colon")}
+				return nil, &servercmd.Error{Word: at(item), Err: errMappingInCommand}
 			}
 			words = append(words, expand(item.word()))
 		}
@@ -221,7 +221,7 @@ func (c *container) explain(err error) error {
 	}
 	if e, ok := errors.AsType[*script.SyntaxError](err); ok {
 		where = e.At
-		err = errors.New("the command is not valid for a shell: want its quotes and brackets closed")
+		err = errShellSyntax
 	}
 	if where.To > 0 {
 		offset = int(where.From)
@@ -233,7 +233,7 @@ func (c *container) explain(err error) error {
 	case templateAction.MatchString(c.doc.text[from:to]):
 		err = errTemplate
 	}
-	return c.doc.errorf(offset, "%w", err)
+	return c.doc.errorAt(offset, err)
 }
 
 // folder returns that of the container's file.
@@ -274,8 +274,6 @@ func (c *container) mounts() (mounts []servercmd.Mount) {
 	return mounts
 }
 
-var errNotMounted = errors.New("the files do not hold it: want its ConfigMap " + addConfigMap)
-
 // mounted returns a file that the container sees: an entry of a ConfigMap, or a file that compose binds.
 func (c *container) mounted(file string) ([]byte, error) {
 	for _, mount := range c.get("volumeMounts").items() {
@@ -295,12 +293,10 @@ func (c *container) mounted(file string) ([]byte, error) {
 		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") { // only what lies with the compose file
 			f, err := Open(filepath.Join(c.folder(), m.Source, rest))
 			if err == nil && len(f.Text) > script.MaxText {
-				err = fmt.Errorf("%s: more than %d bytes: want the server's flags", f.Name, script.MaxText)
+				err = usererr.New("%s exceeds the limit of %s bytes for a file of server flags", f.Name, human.Count(script.MaxText))
 			}
 			return f.Text, err
 		}
 	}
 	return nil, errNotMounted
 }
-
-var addConfigMap = advice.Declare("", "as another --deployment, or the command with --server-command")

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Deployment is the fleet that some files describe.
@@ -141,7 +141,9 @@ func (d *Deployment) findRouter(all *objects, chosen, servers []*container) erro
 	}
 	for _, r := range related {
 		if d.Router != nil && !d.Router.Equal(r) {
-			return fmt.Errorf("%s: a second router, which differs from that at %s: want only the one in front of these servers", d.Where(r.Start()), d.Where(d.Router.Start()))
+			return usererr.New("this router differs from the one at %s, but a fleet has only one", d.Where(d.Router.Start())).
+				At(d.Where(r.Start())).
+				Remedy("Keep only the router in front of these servers.")
 		}
 		d.Router = r
 	}
@@ -175,7 +177,9 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	for _, w := range workloads {
 		leaders = append(leaders, w.leader().container)
 	}
-	several := fmt.Errorf("%d servers that are not one fleet: want --workload with one of %s; count equal ones with --instances", len(workloads), listServers(leaders))
+	several := usererr.New("the files hold %d servers that do not form one fleet", len(workloads)).
+		Remedy("Choose one with --workload NAME: %s.", listServers(leaders)).
+		Remedy("If several are equal, also give their number with --instances.")
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
 		own := lists.Where(workloads, func(w *workload) bool { return w.role == role })
 		if own == nil {
@@ -194,7 +198,8 @@ func (d *Deployment) findPools(workloads []*workload) error {
 		return several
 	case first.Role != "" && len(d.Pools) == 1:
 		other := map[string]string{servercmd.Prefill: servercmd.Decode, servercmd.Decode: servercmd.Prefill}[first.Role]
-		return d.source.errorf(leaders[0].offset(), "a %s server without a %s server: want the file of that one "+addOtherRole, first.Role, other)
+		return usererr.New("this %s server has no %s server", first.Role, other).At(d.source.where(leaders[0].offset())).
+			Advise("", "Add the file of the %s server as another --deployment.", other)
 	}
 	return nil
 }
@@ -323,5 +328,3 @@ func (w *workload) defaults() (names []string) {
 	}
 	return names
 }
-
-var addOtherRole = advice.Declare("", "too, as another --deployment")

@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // object is a Kubernetes object, or a service of a compose file.
@@ -49,15 +49,11 @@ func readObjects(s *source) (*objects, error) {
 			}
 		}
 		if len(all.list) == before {
-			return nil, s.errorf(f.from, "%w", errNoObjects)
+			return nil, s.errorAt(f.from, errNoObjects)
 		}
 	}
 	return all, nil
 }
-
-var errNoObjects = errors.New(`no object with a "kind", and no "services": want a Kubernetes manifest or a compose file; ` +
-	`for the values of a chart, give the output of "helm template", because charts add flags; ` +
-	`for an engine's own file, use --server-command "vllm serve --config FILE"`)
 
 // add adds the objects of a document.
 func (all *objects) add(root node) error {
@@ -79,7 +75,7 @@ func (all *objects) add(root node) error {
 			}
 		}
 	case root.matches(serverMention):
-		return root.doc.errorf(root.offset(), "%w", errNoObjects)
+		return root.doc.errorAt(root.offset(), errNoObjects)
 	}
 	return nil
 }
@@ -128,20 +124,18 @@ func (o *object) checkWhole() error {
 			return one.kind == other.kind && one.name == other.name && o.reaches(one)
 		})
 		if len(namesakes) > 1 && other.name != "" {
-			return o.doc.errorf(namesakes[1].offset(), "%w", errTwice)
+			return o.doc.errorAt(namesakes[1].offset(), errTwice)
 		}
 	}
 	twice := o.name != "" && slices.ContainsFunc(o.all.list, func(other *object) bool { return other != o && other.identity == o.identity })
 	switch {
 	case o.compose && (twice || o.get("extends").exists()):
-		return o.doc.errorf(o.offset(), `the service is put together from several: want the output of "docker compose config"`)
+		return o.doc.errorAt(o.offset(), errMergedService)
 	case twice:
-		return o.doc.errorf(o.offset(), "%w", errTwice)
+		return o.doc.errorAt(o.offset(), errTwice)
 	}
 	return nil
 }
-
-var errTwice = errors.New(`another object has the same kind and name: want each once; for patches, give the output of "kustomize build"`)
 
 // chartKinds are objects that hold a chart's values or patches, and no final command.
 var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
@@ -152,18 +146,18 @@ func (all *objects) noServer() error {
 		return slices.ContainsFunc(commandKeys, func(key string) bool { return p.get(key).matches(servercmd.TRTLLMProgram) })
 	}
 	if servers := all.places(startsTRTLLM); servers != nil {
-		return servers[0].doc.errorf(servers[0].offset(), "%w", servercmd.ErrUnreadTRTLLM)
+		return servers[0].doc.errorAt(servers[0].offset(), servercmd.ErrUnreadTRTLLM)
 	}
 
 	first := all.list[0]
-	way := `if an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml"`
+	refusal := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.where(first.offset()))
 	switch {
 	case slices.ContainsFunc(all.list, func(o *object) bool { return slices.Contains(chartKinds, o.kind) }):
-		way = `give the output of "helm template" or "kustomize build"`
+		return refusal.Remedy(`Give the output of "helm template" or "kustomize build".`)
 	case first.compose:
-		way = `give the output of "docker compose config", or the command that the image runs with --server-command`
+		return refusal.Remedy(`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
 	}
-	return first.doc.errorf(first.offset(), "no command starts vLLM or SGLang with a model: %s", way)
+	return refusal.Remedy(`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
 }
 
 // place is a mapping with the way to it.

@@ -3,7 +3,6 @@ package manifest
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 const (
@@ -47,7 +47,8 @@ func Open(path string) (File, error) {
 	}
 	defer stored.Close()
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return f, fmt.Errorf(`%s: is a folder: want a file, such as the output of "helm template" or "kustomize build"`, f.Name)
+		return f, usererr.New("%s is a folder, not a file", f.Name).
+			Remedy(`Name a manifest in it, or give the output of "helm template" or "kustomize build".`)
 	}
 	buffered := bufio.NewReader(stored)
 	head, _ := buffered.Peek(len(byteOrderMark)) // a read error comes back with the next Read
@@ -93,7 +94,7 @@ func newSource(files []File) (*source, error) {
 	for i, f := range files {
 		size += len(f.Text)
 		if size > MaxSize {
-			return nil, fmt.Errorf("%s: more than %d MiB of text: want only the objects of the servers and their router", f.Name, MaxSize>>20)
+			return nil, usererr.New("the manifests exceed the limit of %d MiB", MaxSize>>20).At(f.Name).Remedy(keepOneFleet)
 		}
 		text, marked := bytes.CutPrefix(f.Text, []byte(byteOrderMark))
 		if i == 0 {
@@ -129,8 +130,9 @@ func (s *source) where(offset int) string {
 	return file + ":" + strconv.Itoa(line)
 }
 
-func (s *source) errorf(offset int, format string, args ...any) error {
-	return fmt.Errorf("%s: %w", s.where(offset), fmt.Errorf(format, args...))
+// errorAt puts the file and line of an offset before an error.
+func (s *source) errorAt(offset int, err error) error {
+	return usererr.Of(err).At(s.where(offset))
 }
 
 // document is a parsed part of the source.
@@ -149,8 +151,6 @@ var (
 	serverMention = regexp.MustCompile(`vllm[\s"',-]+serve|vllm\.entrypoints|sglang[\s"',-]+serve|sglang\.launch|dynamo\.(vllm|sglang|frontend)|launch_router|` +
 		`image:.*(vllm|sglang)|--tensor.parallel.size|--routing-logic`)
 	templateAction = regexp.MustCompile(`\{\{|\{%`)
-
-	errTemplate = errors.New(`it is a template: want its output, such as that of "helm template"`)
 )
 
 // roots parses each document of a file alone. It skips a broken one unless that mentions a server.
@@ -170,7 +170,7 @@ func (s *source) roots(f extent) (roots []node, err error) {
 		}
 		root, broken := d.parse()
 		if s.anchors > maxExpansion {
-			return nil, s.errorf(d.from, "its anchors expand too far: want at most %d MiB", maxExpansion>>20)
+			return nil, s.errorAt(d.from, errLargeAnchors)
 		}
 		switch {
 		case broken != nil && serverMention.MatchString(s.text[d.from:d.to]):
@@ -194,13 +194,13 @@ func (d *document) parse() (node, error) {
 	var top yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &top); err != nil { // its message may quote the file
 		if action != nil {
-			return node{}, d.errorf(d.from+action[0], "%w", errTemplate)
+			return node{}, d.errorAt(d.from+action[0], errTemplate)
 		}
 		line := 1
 		if m := lineInError.FindStringSubmatch(err.Error()); m != nil {
 			line, _ = strconv.Atoi(m[1])
 		}
-		return node{}, d.errorf(d.offset(line, 1), "not valid YAML from about here: want a file that kubectl or compose accepts; check the indentation, and for tabs")
+		return node{}, d.errorAt(d.offset(line, 1), errYAMLSyntax)
 	}
 	if len(top.Content) == 0 {
 		return node{}, nil
@@ -208,7 +208,7 @@ func (d *document) parse() (node, error) {
 	m := measure{sizes: map[*yaml.Node]int{}}
 	d.anchors += m.size(top.Content[0])
 	if m.nestedKey != nil && action != nil { // {{X}} reads as a mapping whose key is a mapping
-		return node{}, d.errorf(d.offset(m.nestedKey.Line, 1), "%w", errTemplate)
+		return node{}, d.errorAt(d.offset(m.nestedKey.Line, 1), errTemplate)
 	}
 	return d.node(top.Content[0]), nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // workload is a server with its workers, and the replicas of both.
@@ -175,7 +176,8 @@ func selected(servers []*container, names string) (chosen []*container, err erro
 			})
 		}
 		if exact == nil {
-			return nil, fmt.Errorf("--workload: %s: want one of %s", label(want), listServers(servers))
+			return nil, usererr.New("--workload %s matches no server in the files", label(want)).
+				Remedy("Use one of these names: %s.", listServers(servers))
 		}
 		chosen = append(chosen, exact...)
 	}

@@ -100,7 +100,8 @@ func (c coarseness) doubt(medians Times) Doubt {
 	left := c.usable(medians)
 	onlyTTFT := left.TTFTMs > 0 && math.IsNaN(medians.E2EMs)
 	return Doubt{
-		Text:   fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s: export them in milliseconds", human.Duration(c.stepMs), lost),
+		Text:   fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s", human.Duration(c.stepMs), lost),
+		Remedy: "Export them in milliseconds.",
 		Coarse: true, Impossible: !(left.TPOTMs > 0 || left.E2EMs > 0 || onlyTTFT),
 	}
 }

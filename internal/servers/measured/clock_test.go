@@ -62,7 +62,7 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 		medians Times
 		want    string
 	}{
-		{coarseness{ttft: true}, Times{1, 1, 1}, "for the TTFT:*false true"},
+		{coarseness{ttft: true}, Times{1, 1, 1}, "for the TTFT Export*false true"},
 		{coarseness{tpot: true}, Times{1, 1, 1}, "requests this short*false true"},
 		{coarseness{e2e: true}, Times{1, 1, 1}, "requests this short*false true"},
 		{coarseness{tpot: true, e2e: true}, Times{1, 1, 1}, "true true"},

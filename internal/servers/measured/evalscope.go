@@ -2,11 +2,13 @@ package measured
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // evalScope is the benchmark_summary.json of evalscope perf, by its keys in lower case. Its versions name the figures
@@ -68,7 +70,8 @@ func readEvalScopeSettings(r *result, path string) error {
 	tokens := number(prefix, "@this")
 	statesPrefix := prefix.Exists() && !isZero(prefix)
 	if statesPrefix && (tokens == 0 || tokens > longestCall) {
-		return fmt.Errorf("benchmark_args.json: prefix_length: %s: want a number of tokens", prefix.Raw)
+		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(longestCall))
+		return usererr.Invalid("prefix_length", usererr.Words("%s", prefix.Raw), valid).At("benchmark_args.json")
 	}
 	r.counted = number(args, "duration") == 0
 	r.reuse.unknown = optionsOn(args, "dataset_args.prefix_file", "query_template")

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -21,7 +22,7 @@ func (s *Source) Load() runs.Load { return s.pace().Load() }
 // log gives them. A source without a Trace has only a summary.
 func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if s.Trace != nil && s.Trace.Report().Measured == 0 {
-		return whyUnmeasured(s.Trace.Report(), errors.New("no measured times: want the folder of a run, a benchmark's result, or a log with the time of each request's arrival and a column such as ttft_ms or latency_ms"))
+		return whyUnmeasured(s.Trace.Report(), errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
 	}
 	draft, err := rundir.Create(dir, false)
 	if err != nil {
@@ -68,7 +69,8 @@ func (s *Source) statedSummary() (*metrics.Summary, error) {
 	timed := f.TTFT.Median > 0 || f.TPOT.Median > 0 || f.E2E.Median > 0 || f.OutputRate > 0
 	// Only a result in which every request failed may lack times.
 	if !timed && (f.Completed > 0 || f.Failed == 0) {
-		return nil, errors.New("no measured times: want a result with the median of TTFT, TPOT or E2E, or with its throughput")
+		return nil, usererr.New("the result has no measured times").
+			Remedy("Give a result with the median of TTFT, TPOT or E2E, or with its throughput.")
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	defer tally.Close()
@@ -157,7 +159,7 @@ func (l *logRows) addAll(t trace.Trace) error {
 		err = cmp.Or(err, l.write(&row))
 	}
 	if doubt := l.units.doubt(); err == nil && doubt.Impossible {
-		return errors.New(doubt.Text)
+		return doubt.Message()
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
@@ -143,7 +144,8 @@ func (r *result) takeImages(stated Images, l *Load) error {
 	case m.Tokens > 0:
 		l.countsOnlyText = r.input.mean <= float64(m.Tokens) || r.input.mean < m.textTokens+float64(m.Tokens/2)
 	case stated.Count > 0:
-		return advice.Errorf("the file lacks the tokens of its images: %s", advice.On("", "want --image-size beside --images"))
+		return usererr.New("the file does not say how many tokens its images have").
+			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
 	case m.size.Width > 0:
 		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.", l.Name,
 			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
@@ -215,8 +217,9 @@ func CheckStatedImages(loads []*Load, found *metrics.Findings) error {
 			continue
 		}
 		if short >= 0 && !l.countsOnlyText {
-			return fmt.Errorf("%s: it is not known whether --images applies to it as to %s, whose prompts are shorter than their images: "+
-				"want the benchmark's command with its --dataset-name above the printed result, or these files one at a time", l.Name, loads[short].Name)
+			return usererr.New("it is unclear whether --images applies to %s as it does to %s, whose prompts are shorter than their images",
+				l.Name, loads[short].Name).
+				Remedy("Give these files one at a time, or paste the benchmark's command with its --dataset-name above the printed result.")
 		}
 		names = append(names, l.Name)
 	}

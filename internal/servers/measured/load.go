@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -195,7 +195,7 @@ func Read(path string, o Options) (loads []*Load, err error) {
 		}
 		l, err := s.load(o)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Name, err)
+			return nil, usererr.Of(err).At(s.Name)
 		}
 		l.Server = report
 		loads = append(loads, l)
@@ -212,7 +212,7 @@ func readRun(dir string, o Options) ([]*Load, error) {
 	o.ofRun = true
 	l, err := ofTrace(dir, t, result{}, o)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
+		return nil, usererr.Of(err).At(dir)
 	}
 	l.NotRead = nil // the columns are Reprise's own
 	l.Benchmark = true
@@ -231,8 +231,12 @@ func readRun(dir string, o Options) ([]*Load, error) {
 	return []*Load{l}, nil
 }
 
-var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms" +
-	advice.Declare("", " (--column ttft=NAME names another), or the result of a benchmark (see reprise fit --help)"))
+var (
+	errUnmeasured = usererr.New("the file has no measured times").
+			Remedy("Give a request log with each request's arrival time and a column such as ttft_ms or latency_ms.")
+	errNoTimes = errUnmeasured.
+			Advise("", "Name another column with --column ttft=NAME, or give a benchmark's result (see reprise fit --help).")
+)
 
 // whyUnmeasured returns the error for a trace without measured times. A reader takes those only beside arrivals, so
 // if these are missing, its note on them replaces the general error.
@@ -275,7 +279,7 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 		return nil, err
 	}
 	if l.Compared == 0 && !l.Doubt.Impossible {
-		return nil, fmt.Errorf("no request with usable times (%s): want some that completed", Reasons(l.LeftOut))
+		return nil, usererr.New("no request has usable times (%s)", Reasons(l.LeftOut)).Remedy(giveCompletedRequests)
 	}
 	if tasks.HasNote(t, tasks.StampedAtEnd) {
 		l.FromEnds = true
@@ -364,7 +368,7 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 	next := 0
 	err = eachCall(t, func(one call) error {
 		if next == len(roles) {
-			return errors.New("the file has changed while it was read")
+			return usererr.New("the file changed while it was being read").Remedy("Give a copy that nothing writes to.")
 		}
 		role := roles[next]
 		next++

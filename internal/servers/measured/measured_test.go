@@ -129,11 +129,11 @@ func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 	for text, want := range map[string]string{
 		`{` + totals + `}`:            "--rate",
-		`{"request_rate":1,` + totals: "ends within a result",
+		`{"request_rate":1,` + totals: "ends in the middle of a result",
 		`{"request_rate":1,"input_lens":[5,5],"output_lens":[3,3],"ttfts":[0.1,"slow"]}`:      "slow",
 		`{"request_rate":"trace","max_concurrency":4,` + totals + `}`:                         "--rate",
 		`{"request_rate":1,"ramp_up_strategy":"linear",` + totals + `}`:                       "--rate",
-		`{"request_rate":1,"completed":0,"total_input_tokens":0}`:                             "no request completed",
+		`{"request_rate":1,"completed":0,"total_input_tokens":0}`:                             "no request of the benchmark completed",
 		`{"request_rate":1,"completed":5,"total_input_tokens":50}`:                            "lengths",
 		`{"request_rate":1,"completed":5,"total_input_tokens":50,"total_output_tokens":50}`:   "no median",
 		"send_ts,input_tokens,output_tokens,ttft_s,e2e_s\n1700000000,500,10,0.1,1\n":          "--column time=send_ts",

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // This file reads the block "Serving Benchmark Result" that vllm bench serve (vllm/benchmarks/serve.py) and
@@ -161,7 +163,7 @@ func (b *printedBlock) setFigure(key, label, text string, line int) {
 	}
 	n, err := strconv.ParseFloat(plain, 64)
 	if err != nil || n < 0 {
-		b.fault = cmp.Or(b.fault, fmt.Errorf("line %d: %s: %q: want a number from 0", line, label, text))
+		b.fault = cmp.Or[error](b.fault, usererr.Invalid(label, text, "a number of at least 0").At(fmt.Sprint("line ", line)))
 	}
 	b.values[key] = strconv.FormatFloat(n, 'f', -1, 64)
 }

@@ -35,17 +35,19 @@ var (
 		{printedTotals + "Peak concurrent requests: 10.00\n", "80 20 NaN of 10; 500/101 burst"},
 		{printedByVLLM + "Traffic request rate: 2\n" + printedTotals, "80 20 NaN of 10; 500/101; clients 8 | 80 20 NaN of 10; 500/101; rate 2"},
 		{"vllm bench serve --model $MODEL \\\n --dataset-name sharegpt\n" + printedTotals, "80 20 NaN of 10; 500/101 burst"},
-		{"python benchmark_serving.py --model m --max-concurrency $N\n" + printedTotals, "its --concurrency, or both"},
-		{"vllm bench serve --model m $MORE\n" + printedTotals, "its --concurrency, or both"},
+		{"python benchmark_serving.py --model m --max-concurrency $N\n" + printedTotals, askForLoad},
+		{"vllm bench serve --model m $MORE\n" + printedTotals, askForLoad},
 		{strings.NewReplacer("20.00", "20.00**", "Median TPOT", "**Median TPOT", "5000", "`5000`", "requests:", "requests:__").Replace(printedByVLLM), "80 20 NaN of 10; 500/101; clients 8"},
-		{"NVIDIA AIPerf | LLM Metrics\n│ Time to First Token (ms) │ 80.00 │\n", "the profile_export_aiperf.json of that run, or its folder"},
-		{"| Succeed requests | 10 |\n| Average input tokens per request | 500 |\n", "the benchmark_summary.json of that run, or its folder"},
-		{"= PERFORMANCE OVERVIEW\nRequest Throughput (req/sec):   161.6\n", "against trtllm-serve"},
-		{printedTotals, "want the benchmark's --rate, its --concurrency, or both"},
-		{strings.Replace(printedByVLLM, "20.00", "2O.00", 1), `line 12: Median TPOT (ms): "2O.00": want a number from 0`},
-		{printedTotals[50:], `with the lines "Successful requests" and "Total input tokens"`},
+		{"NVIDIA AIPerf | LLM Metrics\n│ Time to First Token (ms) │ 80.00 │\n", "the profile_export_aiperf.json of that run, or its folder."},
+		{"| Succeed requests | 10 |\n| Average input tokens per request | 500 |\n", "the benchmark_summary.json of that run, or its folder."},
+		{"= PERFORMANCE OVERVIEW\nRequest Throughput (req/sec):   161.6\n", "against trtllm-serve, and give that result."},
+		{printedTotals, askForLoad},
+		{strings.Replace(printedByVLLM, "20.00", "2O.00", 1), `line 12: Median TPOT (ms) must be a number of at least 0, but is "2O.00".`},
+		{printedTotals[50:], `with the lines "Successful requests" and "Total input tokens".`},
 	}
 )
+
+const askForLoad = "Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf."
 
 func TestAPrintedResultIsReadLikeItsJSON(t *testing.T) {
 	for _, c := range printedResults {

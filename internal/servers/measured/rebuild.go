@@ -2,8 +2,6 @@ package measured
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -12,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -72,11 +70,13 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 	usable := func(l lengths) bool { return l.mean >= 1 && l.mean <= longestCall/2 }
 	switch {
 	case r.completed == 0:
-		return nil, errors.New("no request completed: want a result with some that did")
+		return nil, usererr.New("no request of the benchmark completed").Remedy(giveCompletedRequests)
 	case pace.Rate == 0 && pace.Concurrency == 0:
-		return nil, invalid.At("--rate or --concurrency", "the file does not say how its requests were sent (all at once is --rate inf): want the benchmark's --rate, its --concurrency, or both")
+		return nil, usererr.New("the file does not say how its requests were sent").OfFlag("--rate").
+			Remedy("Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
 	case r.requests == nil && !(usable(r.input) && usable(r.output)):
-		return nil, errors.New("the file lacks the lengths of its prompts or outputs: want a result with its token counts, or with each request")
+		return nil, usererr.New("the file lacks the lengths of its prompts or outputs").
+			Remedy("Give a result that has its input and output token counts, or that lists each request.")
 	}
 	reuse, err := r.reuse.with(o.SharedPrefix)
 	if err != nil {
@@ -104,7 +104,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 		}
 	}
 	if err := pace.arrival().Validate(); err != nil {
-		return nil, fmt.Errorf("its load cannot be rebuilt: %w", err)
+		return nil, usererr.New("the benchmark's load cannot be simulated, because %w", err)
 	}
 	if err := r.takeImages(o.Images, l); err != nil {
 		return nil, err
@@ -278,7 +278,8 @@ func (l *Load) takeMedians(r *result) error {
 		m.TTFTMs, m.TPOTMs = math.NaN(), math.NaN()
 	}
 	if !m.known() && math.IsNaN(m.TPOTMs) {
-		return errors.New("no median or mean of TTFT, TPOT or latency: want a result with one of them, or with each request")
+		return usererr.New("the result has no median or mean of TTFT, TPOT or latency").
+			Remedy("Give a result that has one of them, or that lists each request.")
 	}
 	var c timeSet
 	c.add(m, "", int32(r.output.mean))

@@ -87,7 +87,7 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
 	}
 	r := result{requests: []request{{input: 5}}}
-	expect.Says(t, "no size", r.takeImages(Images{Count: 1}, new(Load)), "want --image-size")
+	expect.Says(t, "no size", r.takeImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
 	expect.NoError(t, r.takeImages(Images{Tokens: 100}, new(Load)))
 	expect.Same(t, "listed requests", r.requests[0].input, 105)
 }

@@ -3,7 +3,6 @@ package measured
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -95,7 +95,8 @@ func readJSON(text []byte) (all []result) {
 		}
 		closed := strings.HasSuffix(strings.TrimRight(line.Raw, "] \t\r\n"), "}")
 		if len(all) > before && !closed {
-			all[len(all)-1].fault = errors.New("the file ends within a result: want the whole JSON")
+			all[len(all)-1].fault = usererr.New("the file ends in the middle of a result").
+				Remedy("Give the whole JSON file, as the benchmark saved it.")
 		}
 		return len(all) > before
 	})

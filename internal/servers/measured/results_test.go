@@ -43,7 +43,7 @@ func TestAResultWithoutTextIsRefused(t *testing.T) {
 		record: true,
 	} {
 		got := told(read(t, text, Options{}))
-		if strings.Contains(got, "received no text") != refused {
+		if strings.Contains(got, "received little or no text") != refused {
 			t.Errorf("%s\ngot %s", text, got)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -118,7 +118,8 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r reuse) {
 func (r reuse) with(sharedPrefix int) (reuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cached > 0:
-		return r, fmt.Errorf("--shared-prefix: %d: want nothing: the result states its cached tokens", sharedPrefix)
+		return r, usererr.New("--shared-prefix %d cannot be used with a result that states its cached tokens", sharedPrefix).
+			Remedy("Remove --shared-prefix.")
 	case sharedPrefix > 0 && r.dataSet != "": // it is the mean of all hits
 		return reuse{prefixTokens: sharedPrefix}, nil
 	case sharedPrefix > 0:
@@ -126,8 +127,9 @@ func (r reuse) with(sharedPrefix int) (reuse, error) {
 	case r.cached > 0:
 		r.repeats = repeats{}
 	case r.dataSet != "":
-		return r, fmt.Errorf("it was measured with %s, whose prompts share prefixes, but does not say how many tokens were cached: "+
-			"want a result with that count, "+giveMeanPrefix, r.dataSet)
+		return r, usererr.New("the benchmark used %s, whose prompts share prefixes, but does not say how many tokens were cached", r.dataSet).
+			Remedy("Give a result that counts its cached tokens.").
+			Advise("", "Or add --shared-prefix N, with the mean number of cached tokens per request.")
 	}
 	return r, nil
 }
@@ -185,5 +187,3 @@ func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 	}
 	return true
 }
-
-var giveMeanPrefix = advice.Declare("", "or their mean as --shared-prefix")

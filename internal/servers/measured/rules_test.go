@@ -50,7 +50,7 @@ func TestAWindowLeavesOutEarlyAndLateCalls(t *testing.T) {
 		"0 0 <nil>":                  {},
 		"2 5 <nil>":                  {WarmUp: &metrics.WarmUp{Seconds: new(2.0)}, Seconds: new(3.0)},
 		"4 4 <nil>":                  {WarmUp: &metrics.WarmUp{Tasks: new(4)}, Seconds: new(1.5)},
-		"10 requests*within their 9": {WarmUp: &metrics.WarmUp{Tasks: new(10)}},
+		"10 requests*start within 9": {WarmUp: &metrics.WarmUp{Tasks: new(10)}},
 	} {
 		o := everySecond(10)
 		err := o.confine(w)
@@ -96,7 +96,7 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		for _, times := range all {
 			var c timeSet
 			c.add(times, "", 4)
-			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.doubt()), "{ false false}"), want)
+			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.doubt()), fmt.Sprint(Doubt{})), want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
@@ -46,7 +47,9 @@ func (o *logIndex) confine(w metrics.Window) error {
 		o.late = n - sort.SearchFloat64s(o.startsMs, fromMs+float64(1000**w.Seconds))
 	}
 	if o.early >= n-o.late {
-		return fmt.Errorf("metrics.warm_up, metrics.window_s: none of its %s starts in the window: want one within their %s", human.Plural(n, "request"), human.Duration(o.startsMs[n-1]-o.startsMs[0]))
+		return usererr.New("none of its %s starts in the measured window", human.Plural(n, "request")).
+			Remedy("Lower metrics.warm_up or raise metrics.window_s. The requests start within %s.",
+				human.Duration(o.startsMs[n-1]-o.startsMs[0]))
 	}
 	return nil
 }

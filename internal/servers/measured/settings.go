@@ -2,7 +2,6 @@ package measured
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // settingsBeside reads the JSON or YAML file in which a tool keeps the settings of a result. It may be missing.
@@ -27,7 +27,8 @@ func settingsBeside(result, name string) (gjson.Result, error) {
 	settings := gjson.ParseBytes(text)
 	isWhole := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
 	if err != nil || !isWhole { // The parser's message would quote the file, which may hold an API key.
-		return settings, fmt.Errorf("the %s beside it cannot be read: want the settings as the benchmark wrote them", name)
+		return settings, usererr.New("the %s beside it cannot be read as a JSON object", name).
+			Remedy("Restore that file as the benchmark wrote it.")
 	}
 	return settings, nil
 }

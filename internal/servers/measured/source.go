@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -153,7 +154,7 @@ func (r *Reader) ofStream(name string, from io.Reader) ([]*Source, error) {
 	}
 	all, err := r.ofFile(name, path)
 	if err != nil {
-		return nil, errors.New(strings.ReplaceAll(err.Error(), path, name))
+		return nil, usererr.Of(err).Edited(strings.NewReplacer(path, name).Replace)
 	}
 	return all, nil
 }
@@ -247,8 +248,10 @@ func checkText(name string, results []result) error {
 	return nil
 }
 
-var errNoText = errors.New("its successful requests received no text, or hardly any, so its figures say nothing of the server's speed: " +
-	"want a run with answers: see the server's log, and check that the prompts fit its context")
+var errNoText = usererr.New("the successful requests received little or no text, so their times say nothing of the server's speed").
+	Remedy("Look for errors in the server's log, check that the prompts fit its context, and measure again.")
+
+const giveCompletedRequests = "Give a measurement in which some requests completed."
 
 // runName names run i of a file.
 func runName(file string, i, runs int) string {

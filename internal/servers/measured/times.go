@@ -2,11 +2,11 @@ package measured
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -145,25 +145,29 @@ func (c *timeSet) add(t Times, unusable string, tokens int32) bool {
 // Doubt questions the unit or the clock of measured times.
 type Doubt struct {
 	Text       string // "" if the times are plausible
+	Remedy     string // a sentence
 	Impossible bool   // no server has such times, or they are too coarse to tell anything
 	Coarse     bool   // it is about the clock
 }
 
+// Message returns the doubt as a statement with its remedy.
+func (d Doubt) Message() *usererr.Error { return usererr.New("%s", d.Text).Remedy("%s", d.Remedy) }
+
 // doubt questions the unit of the times if most first tokens come after the last, if the median token takes less
 // than 1 ms or more than 1 s, or if the median TTFT is below 1 ms. Otherwise it checks the clock.
 func (c *timeSet) doubt() Doubt {
-	advice := ": is the unit of the times right? A column's name states it, as in ttft_ms or latency_s"
+	remedy := "Check the unit of the times, which a column's name states, as in ttft_ms or latency_s."
 	if c.recorded {
-		advice = ": did a real model answer? A mock's times say nothing of a server"
+		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
 	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.tokensMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case c.reversed > len(c.times):
-		return Doubt{Text: "most requests have their first token after their last" + advice, Impossible: true}
+		return Doubt{Text: "most requests have their first token after their last", Remedy: remedy, Impossible: true}
 	case tokenMs < shortestTokenMs || tokenMs > longestTokenMs:
-		return Doubt{Text: fmt.Sprintf("a token takes %s%s", human.Duration(tokenMs), advice)}
+		return Doubt{Text: "a token takes " + human.Duration(tokenMs) + ", which is implausible", Remedy: remedy}
 	case ttftMs < shortestTokenMs:
-		return Doubt{Text: fmt.Sprintf("the first token takes %s%s", human.Duration(ttftMs), advice), Impossible: true}
+		return Doubt{Text: "the first token takes only " + human.Duration(ttftMs), Remedy: remedy, Impossible: true}
 	}
 	return c.coarseness().doubt(Quantiles(c.times, 0.5))
 }

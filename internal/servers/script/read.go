@@ -2,7 +2,6 @@ package script
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -11,6 +10,9 @@ import (
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 const (
@@ -51,7 +53,26 @@ type SyntaxError struct {
 	Err error // it may quote the text
 }
 
-func (e *SyntaxError) Error() string { return "not a shell command: " + e.Err.Error() }
+func (e *SyntaxError) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedy.
+func (e *SyntaxError) Message() *usererr.Error {
+	return usererr.New("the command is not valid shell syntax (%v)", e.Err).Remedy(SyntaxRemedy)
+}
+
+// SyntaxRemedy says what to do about a [SyntaxError].
+const SyntaxRemedy = "Check that its quotes and brackets are closed."
+
+const giveOnlyServer = "Give only the command that starts the server."
+
+// CheckLength refuses a script that is longer than [MaxText].
+func CheckLength(text string) error {
+	if len(text) <= MaxText {
+		return nil
+	}
+	return usererr.New("the script has %s bytes, more than the limit of %s", human.Count(float64(len(text))), human.Count(MaxText)).
+		Remedy(giveOnlyServer)
+}
 
 // reader follows a script.
 type reader struct {
@@ -123,7 +144,8 @@ func Run(words []Word, env Environment) ([]Call, error) {
 func (r *reader) spend(bytes int) {
 	r.work += bytes
 	if r.work > maxWork && r.err == nil {
-		r.err = fmt.Errorf("its variables, loops and functions expand too far: want at most %d MiB", maxWork>>20)
+		r.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB", maxWork>>20).
+			Remedy(giveOnlyServer)
 	}
 }
 
@@ -148,8 +170,8 @@ func (r *reader) within(text Word, arguments []Word, read func()) {
 
 func (r *reader) script(text Word, arguments []Word) {
 	r.spend(len(text.text))
-	if len(text.text) > MaxText {
-		r.err = fmt.Errorf("%d bytes: want at most %d", len(text.text), MaxText)
+	if err := CheckLength(text.text); err != nil {
+		r.err = err
 	}
 	r.within(text, arguments, func() {
 		file, err := syntax.NewParser().Parse(strings.NewReader(text.text), "")

@@ -179,10 +179,10 @@ func TestACallKeepsTheVariablesOfItsMoment(t *testing.T) {
 
 func TestScriptsThatGrowWithoutBoundAreRefused(t *testing.T) {
 	for _, c := range [][2]string{
-		{"f() { f; }; f", "expand too far"},
-		{`A='eval $A'; eval $A`, "expand too far"},
-		{"A=x" + strings.Repeat("; A=$A$A", 30), "expand too far"},
-		{strings.Repeat("x", MaxText+1), "want at most 131072"},
+		{"f() { f; }; f", "expand beyond the limit"},
+		{`A='eval $A'; eval $A`, "expand beyond the limit"},
+		{"A=x" + strings.Repeat("; A=$A$A", 30), "expand beyond the limit"},
+		{strings.Repeat("x", MaxText+1), "more than the limit of 131,072"},
 	} {
 		_, err := Read(c[0])
 		if err == nil || !strings.Contains(err.Error(), c[1]) {

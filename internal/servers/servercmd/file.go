@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // underlay reads the YAML file of --config, whose keys are flags. The command line wins over it.
@@ -49,11 +50,14 @@ func mapping(file string, text []byte) (entries yaml.MapSlice, err error) {
 	text = textfile.YAML(text)
 	for _, t := range lexer.Tokenize(string(text)) {
 		if t.Type == token.AliasType || t.Type == token.TagType {
-			return nil, fmt.Errorf("%s:%d: an alias or a tag: want plain values", file, t.Position.Line)
+			return nil, usererr.New("YAML aliases and tags are not supported in a server's configuration").
+				At(fmt.Sprintf("%s:%d", file, t.Position.Line)).
+				Remedy("Write the value itself in its place.")
 		}
 	}
 	if yaml.Unmarshal(text, &entries) != nil { // its message would quote the file
-		return nil, fmt.Errorf("%s: want the server's flags as keys, each once", file)
+		return nil, usererr.New("%s must be a YAML mapping that has each of the server's flags at most once", file).
+			Remedy(`Write one flag on each line, such as "max-num-seqs: 256".`)
 	}
 	return entries, nil
 }

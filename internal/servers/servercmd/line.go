@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -73,7 +74,7 @@ func (v *Variables) Line(s Server) *Line {
 		l.Notes = made.notes
 		l.Missing = made.missing
 		if err := c.parse(plainWords(made.words[2:]...)); err != nil {
-			l.miss("The server will refuse its command: %v.", err)
+			l.miss("The server will refuse its command: %s.", usererr.Of(err).Statement())
 		}
 		if s.Own != nil {
 			c.arguments = append(c.arguments, l.portable(s.Own)...)
@@ -126,7 +127,7 @@ func (l *Line) revise(s Server) (*Command, []string) {
 		c = s.Own
 	}
 	if err := cmp.Or(err, refused); err != nil {
-		l.miss("Check the servers' flags against config.yaml: %v.", err)
+		l.miss("Check the servers' flags against config.yaml: %s.", usererr.Of(err).Statement())
 	}
 	return c, revision.Flagless
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // otherEngine matches the programs of engines that Reprise does not simulate.
@@ -22,8 +23,12 @@ type OtherEngineError struct {
 	CacheTypes [2]string
 }
 
-func (e *OtherEngineError) Error() string {
-	return e.Engine + " is not covered: want a command of vLLM, SGLang or TensorRT-LLM"
+func (e *OtherEngineError) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedy.
+func (e *OtherEngineError) Message() *usererr.Error {
+	return usererr.New("%s is not an engine that Reprise simulates", e.Engine).
+		Remedy("Give a command of vLLM, SGLang or TensorRT-LLM.")
 }
 
 // refuseOtherEngine reads the model, the context and the KV cache's types from the command of llama.cpp or Ollama.

@@ -2,7 +2,6 @@ package servercmd
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // flagForm matches an option, the field of an object after it, and the value after "=".
@@ -54,7 +54,8 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 	case unknown && !c.pasted:
 		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
 	default:
-		return fmt.Errorf("a stray word after %s: want a flag; a variable needs a value, and JSON needs quotes", after)
+		return usererr.New("a stray word after %s belongs to no flag", after).
+			Remedy("Remove it, or put quotes around a value with spaces, such as JSON. Replace a variable with its value.")
 	}
 	return nil
 }
@@ -83,7 +84,8 @@ func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, a
 		found = resolve(spellings, option)
 	}
 	if found == nil && option[1] != '-' { // it may be a secret that begins with a dash
-		return "", 0, fmt.Errorf("an unknown short flag after %s: want a flag of %s", after, c.server.name)
+		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", after, c.server.name).
+			Remedy("Write its full name with two dashes. If it is a value, write --FLAG=VALUE.")
 	}
 	f, err := c.choose(option, found)
 	if err != nil {
@@ -103,8 +105,8 @@ func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, a
 		a.Value = values[0]
 	}
 	c.arguments = append(c.arguments, a)
-	if err := c.store(f, field, values); err != nil {
-		return "", 0, fmt.Errorf("%s: %w", option, err)
+	if err := c.store(f, option, field, values); err != nil {
+		return "", 0, err
 	}
 	return option, taken, nil
 }
@@ -115,7 +117,8 @@ func (c *Command) choose(option string, found []spelling) (spelling, error) {
 	case len(found) == 1, len(found) > 1 && found[0].key != "" && strings.HasPrefix(found[len(found)-1].name(), found[0].name()):
 		return found[0], nil // the others extend its name, and older versions lack them
 	case slices.ContainsFunc(found, func(f spelling) bool { return f.key != "" }):
-		return spelling{}, fmt.Errorf("%s: it may mean --%s or --%s: want the whole name", option, found[0].name(), found[1].name())
+		return spelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s", option, found[0].name(), found[1].name()).
+			Remedy("Write the flag's full name.")
 	}
 	c.unknown = append(c.unknown, option)
 	f := &flag{kind: list}
@@ -152,8 +155,8 @@ func isTruth(text string) bool {
 	return strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
 }
 
-// store checks and keeps the value of a flag, or of one of its fields.
-func (c *Command) store(f spelling, field string, values []script.Word) error {
+// store checks and keeps the value of a flag, or of one of its fields. option is the flag as it was typed.
+func (c *Command) store(f spelling, option, field string, values []script.Word) error {
 	name := f.name()
 	switch {
 	case name == "":
@@ -163,7 +166,7 @@ func (c *Command) store(f spelling, field string, values []script.Word) error {
 	case len(values) == 0 && f.harmless:
 		return nil
 	case len(values) == 0:
-		return fmt.Errorf("no value: want %s", wants[f.kind])
+		return usererr.New("%s has no value", option).Remedy("Put %s after it.", validValues[f.kind])
 	}
 	value, ok := values[0].Text(), true
 	switch {
@@ -171,20 +174,32 @@ func (c *Command) store(f spelling, field string, values []script.Word) error {
 	case (f.kind == object || name == mediaLimits) && field != "":
 		name += strings.ReplaceAll(field, "-", "_")
 	case f.kind == object && !script.IsUnknown(value):
-		return c.storeFields(name, script.QuoteUnknown(value))
+		text := script.QuoteUnknown(value)
+		fields := gjson.Parse(text)
+		if !gjson.Valid(text) || !fields.IsObject() { // The text is not shown, because it may hold a secret.
+			return usererr.New("the value of %s is not a valid JSON object", option).
+				Remedy(`Put single quotes around it and double quotes inside, as in '{"key": "value"}'.`)
+		}
+		c.storeFields(name, fields)
+		return nil
 	case script.Variables(value) != nil: // see [Command.Gaps]
 	default:
 		value, ok = c.server.normal(f, value)
 	}
 	if !ok {
-		return fmt.Errorf("%s: want %s", shown(values[0].Text()), wants[f.kind])
+		return invalidValue(option, usererr.Words("%s", shown(values[0].Text())), validValues[f.kind])
 	}
 	c.values[name] = value
 	return nil
 }
 
-var wants = map[kind]string{
-	word: "a word", toggle: "true, false or no value", integer: "a whole number", size: "a whole number, such as 32768 or 32k",
+// invalidValue refuses the value of a server's flag. Programs are not told that flag, since it is none of Reprise's.
+func invalidValue(option string, value any, valid string) error {
+	return usererr.Invalid(option, value, valid).OfFlag("")
+}
+
+var validValues = map[kind]string{
+	word: "a word", toggle: "true, false or without a value", integer: "a whole number", size: "a whole number, such as 32768 or 32k",
 	number: "a number", object: "a JSON object in quotes",
 }
 
@@ -219,16 +234,12 @@ func (s *server) normal(f spelling, value string) (_ string, ok bool) {
 func Decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // storeFields keeps the fields of a JSON object, and those of the objects in it.
-func (c *Command) storeFields(name, text string) error {
-	doc := gjson.Parse(text)
-	if !gjson.Valid(text) || !doc.IsObject() {
-		return fmt.Errorf("want %s", wants[object])
-	}
+func (c *Command) storeFields(name string, doc gjson.Result) {
 	for key, value := range doc.ForEach {
 		field := name + "." + strings.ReplaceAll(key.Str, "-", "_")
 		switch {
 		case value.IsObject() && key.Str == "text_config" && !strings.Contains(name, "."): // the decoder of a multimodal model
-			_ = c.storeFields(field, value.Raw) // it is an object
+			c.storeFields(field, value)
 		case value.IsObject():
 			for inner, value := range value.ForEach {
 				c.values[field+"."+inner.Str] = value.String()
@@ -237,5 +248,4 @@ func (c *Command) storeFields(name, text string) error {
 			c.values[field] = value.String()
 		}
 	}
-	return nil
 }

@@ -1,10 +1,10 @@
 package servercmd
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -85,14 +85,18 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		case c.Follows() || i >= 0 && same(pools[i]):
 			poolFor(&pools, c)
 		case len(pools) < 2 || !slices.ContainsFunc(pools, same): // a script may also start a pool's server by itself
-			return nil, &Error{c.start, errors.New("its branches start the server with different settings: want one command, or the same modelled flags in each")}
+			return nil, &Error{c.start, errBranchesDiffer}
 		}
 	}
 	return pools, nil
 }
 
+var errBranchesDiffer = usererr.New("the script's branches start the server with different settings").
+	Remedy("Keep only the command that runs, or give it the same flags in each branch.")
+
 // ErrTwoServers refuses servers that are neither equal nor a prefill and a decode pool.
-var ErrTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
+var ErrTwoServers = usererr.New("the command starts two servers that differ, and are not a prefill and a decode server").
+	Remedy("Keep one of them, or describe them under cluster.buckets in a configuration file.")
 
 // poolFor adds a command to the pool of its role, and returns that pool.
 func poolFor(pools *[]Pool, c *Command) *Pool {
@@ -126,8 +130,10 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	case len(pools) == 0 && TRTLLMProgram.MatchString(text):
 		return nil, ErrUnreadTRTLLM
 	case len(pools) == 0:
-		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
-			"sglang serve, python -m sglang.launch_server or trtllm-serve, in quotes with its arguments; for a script that wraps one of these, write that in its place")
+		return nil, usererr.New("the command starts no known server").
+			Remedy("Give the whole command in quotes, such as 'vllm serve MODEL -tp 4', and not a script that wraps it.").
+			Remedy("Use vllm serve, python -m vllm.entrypoints.openai.api_server, sglang serve, " +
+				"python -m sglang.launch_server or trtllm-serve.")
 	case len(pools) == 1:
 		pools[0].Role = ""
 	case len(pools) > 2 || pools[1].Role == "":

@@ -156,7 +156,7 @@ func combineSGLang(t *translation) error {
 	}
 	t.Replicas = replicas
 	if gpus%ranks != 0 {
-		return fmt.Errorf("--tp-size: %d: want a multiple of the %d attention DP ranks", gpus, ranks)
+		return invalidValue("--tp-size", gpus, fmt.Sprintf("a multiple of the %d attention DP ranks", ranks))
 	}
 	if t.left["tp-size"] != "" {
 		t.set("tp-size", "engine.tensor_parallel_size", gpus/ranks)

@@ -2,8 +2,6 @@ package servercmd
 
 import (
 	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -11,7 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 var (
@@ -25,7 +24,12 @@ var (
 )
 
 // ErrYAML refuses a manifest, or lines of one, in place of a command.
-var ErrYAML = errors.New("it is YAML, whose flags would be lost: want a shell command, " + giveWholeFile)
+var ErrYAML = usererr.New("the text is YAML, not a shell command").
+	Remedy("Write it as a command, such as 'vllm serve MODEL -tp 4'.").
+	Advise("", "Or give the whole YAML file with --deployment FILE.")
+
+var errDetachedFlag = usererr.New("a flag begins a command of the script, so the server does not get it").
+	Remedy("End the line before it with a backslash, and remove any comment between them.")
 
 func plainWords(texts ...string) (words []script.Word) {
 	for _, text := range texts {
@@ -36,8 +40,8 @@ func plainWords(texts ...string) (words []script.Word) {
 
 // pastedCalls returns the simple commands of a pasted text. A JSON list, as in a Dockerfile, is one command.
 func pastedCalls(text string) (calls []script.Call, err error) {
-	if len(text) > script.MaxText {
-		return nil, fmt.Errorf("%d bytes: want at most %d", len(text), script.MaxText)
+	if err := script.CheckLength(text); err != nil {
+		return nil, err
 	}
 	text = fence.ReplaceAllString(continuation.ReplaceAllString(typeset.Replace(text), "\\\n"), "")
 	var list []string
@@ -104,7 +108,7 @@ func FindPools(words []script.Word, env script.Environment, read func(path strin
 			continue
 		}
 		if s, _ := start(calls[i-1].Words); s != nil {
-			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
+			return nil, &Error{call.Words[0], errDetachedFlag}
 		}
 	}
 	return find(calls, Command{read: read}, isRouter)
@@ -133,7 +137,8 @@ func find(calls []script.Call, like Command, isRouter func(script.Call) bool) ([
 			return nil, errDisaggregated
 		}
 		if len(commands) == maxCommands {
-			return nil, fmt.Errorf("it starts more than %d servers: want fewer", maxCommands)
+			return nil, usererr.New("the script starts more than %s servers", human.Count(maxCommands)).
+				Remedy("Give the command of one server, and their number with --instances.")
 		}
 		c := like
 		c.server = s
@@ -156,5 +161,3 @@ func find(calls []script.Call, like Command, isRouter func(script.Call) bool) ([
 
 // maxCommands is more than fit into a script without a loop.
 const maxCommands = 2048
-
-var giveWholeFile = advice.Declare("", "or --deployment with the whole file")

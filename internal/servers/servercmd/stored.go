@@ -1,11 +1,11 @@
 package servercmd
 
 import (
-	"fmt"
 	"os"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Stored is a command as a file keeps it: with the words that a script would get. A secret is written as ${NAME},
@@ -81,7 +81,7 @@ func (s Stored) Restore() (*Command, error) {
 		pasted: !s.InContainer, restored: true, read: noFile, variables: map[string][]script.Word{}, modelSource: s.ModelSource,
 	}
 	if c.server == nil {
-		return nil, fmt.Errorf("engine: %q: want vllm, sglang or trtllm", s.Engine)
+		return nil, usererr.Invalid("engine", s.Engine, "vllm, sglang or trtllm")
 	}
 	for name, value := range s.Environment {
 		c.variables[name] = RestoredWords(value)

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -127,7 +129,7 @@ func (t *translation) counts(names ...string) (counts []int, err error) {
 	for _, name := range names {
 		n := t.peek(name, 1)
 		if n < 1 || n > maxCount {
-			return nil, fmt.Errorf("--%s: %s: want a number from 1 to %d", name, t.left[name], maxCount)
+			return nil, invalidValue("--"+name, usererr.Words("%s", t.left[name]), "from 1 to "+human.Count(maxCount))
 		}
 		counts = append(counts, int(n))
 	}

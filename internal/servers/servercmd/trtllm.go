@@ -1,7 +1,6 @@
 package servercmd
 
 import (
-	"errors"
 	"path"
 	"regexp"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -121,11 +121,12 @@ func (t *translation) spellAsTyped(c *Command) {
 	}
 }
 
-var errDisaggregated = errors.New("trtllm-serve disaggregated is not read: want the command of one worker, and the pools in a configuration")
+var errDisaggregated = usererr.New("trtllm-serve disaggregated is not supported").
+	Remedy("Give the command of one worker, and describe the pools under cluster.prefill and cluster.decode in a configuration file.")
 
 // TRTLLMProgram matches the programs that serve with TensorRT-LLM.
 var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
 
 // ErrUnreadTRTLLM refuses such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
-var ErrUnreadTRTLLM = errors.New("the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command; " +
-	"describe them with --engine trtllm, --model, --tp and --instances instead")
+var ErrUnreadTRTLLM = usererr.New("the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
+	Remedy("Describe them with --engine trtllm, --model, --tp and --instances instead.")

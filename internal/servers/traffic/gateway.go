@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -49,8 +49,8 @@ func (f *fleet) gateway(stepMs int64) (steps []rebuilt.Step, err error) {
 		}
 	}
 	if several := pools.list(2); several != "" && steps != nil {
-		return nil, advice.Errorf("the gateway's queues cannot be assigned to servers, because they are of several pools (%s): %s",
-			several, advice.On("trace.match", "want a --match that excludes the others with !="))
+		return nil, usererr.New("the gateway's queues cannot be assigned to servers, because they are of several pools (%s)", several).
+			Advise("trace.match", "Exclude the other pools with --match 'LABEL!=VALUE'.")
 	}
 	return steps, nil
 }

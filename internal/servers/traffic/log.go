@@ -9,12 +9,16 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
-var wantMeans = ": " + giveMeans
+// refuseLog says why the traffic cannot be rebuilt from an engine's log.
+func refuseLog(reason string) error {
+	return usererr.New("%s", reason).
+		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: --input 1000 --output 200 --rate 2")
+}
 
 const wantNames = "start each line with its server's name"
 
@@ -81,20 +85,21 @@ func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
 	case log.Refusal != nil:
 		return log.Refusal
 	case log.Engine == enginelog.SGLang:
-		return errors.New("SGLang's log has no reliable counts of requests" + wantMeans)
+		return refuseLog("SGLang's log has no reliable counts of requests")
 	case log.Deduplicated:
-		return errors.New("the log lacks the lines that Ray deduplicated" + wantMeans)
+		return refuseLog("the log lacks the lines that Ray deduplicated")
 	case all == nil:
-		return errors.New("the log has no throughput lines with timestamps" + wantMeans)
+		return refuseLog("the log has no throughput lines with timestamps")
 	case log.Posts > 0 && !slices.ContainsFunc(all, (*logged).hasCounts):
-		return errors.New("the log is too short, because its logging intervals cover none of its requests" + wantMeans)
+		return refuseLog("the log is too short, because its logging intervals cover none of its requests")
 	}
 	if !slices.ContainsFunc(all, (*logged).hasCounts) || slices.ContainsFunc(all, (*logged).lacksCounts) {
-		return errors.New("the log counts no requests of a server, for which it needs access lines or the field Finished" + wantMeans)
+		return refuseLog("the log counts no requests of a server, for which it needs access lines or the field Finished")
 	}
 	for _, l := range all {
 		if l.handedOver && l.total().Prompts.Sum == 0 {
-			return errors.New("a decode server's prompts show only in its used KV cache, for which the log needs its start-up lines and running requests" + wantMeans)
+			return refuseLog("a decode server's prompts show only in its used KV cache, " +
+				"for which the log needs its start-up lines and running requests")
 		}
 		server := l.server()
 		server.Context = contextOf(l.start)
@@ -229,8 +234,12 @@ func (l *logged) poolTokens() {
 
 // selectOfLogs keeps the steps of the last period.
 func (o *observation) selectOfLogs(s Selection) error {
-	if s.matchers != nil || !s.end.IsZero() {
-		return errors.New("a log has no labels, year or time zone: want no --match, " + givePeriod)
+	if s.matchers != nil {
+		return usererr.New("an engine's log has no labels to match").Advise("trace.match", "Remove --match.")
+	}
+	if !s.end.IsZero() {
+		return usererr.New("an engine's log cannot be cut by dates, because it has no year or time zone").
+			Advise("trace.match", "Give a duration, such as --period 2h for its last two hours.")
 	}
 	period := s.span(rebuilt.Total(o.servers).Span)
 	for i := range o.servers {
@@ -240,8 +249,3 @@ func (o *observation) selectOfLogs(s Selection) error {
 	o.servers = slices.DeleteFunc(o.servers, func(own rebuilt.Server) bool { return len(own.Steps) == 0 })
 	return nil
 }
-
-var (
-	giveMeans  = advice.Declare("trace.input", "want the traffic as --input, --output and --rate, or the address of a Prometheus")
-	givePeriod = advice.Declare("trace.match", "and only a duration as --period")
-)

@@ -68,11 +68,11 @@ func TestLogsThatWouldGiveOtherTrafficAreRefused(t *testing.T) {
 		texts       []string
 		match, want string
 	}{
-		{texts: []string{uncounted}, want: "--input, --output and --rate"},
+		{texts: []string{uncounted}, want: "--input 1000 --output 200 --rate 2"},
 		{texts: []string{prefixed("a | ", whole) + prefixed("b | ", uncounted)}, want: "counts no requests"},
-		{texts: []string{whole, whole}, want: "each log once"},
-		{texts: []string{whole, saved(vllm("pod=a", 0, 1))}, want: "only logs or only answers"},
-		{texts: []string{whole}, match: "pod=a", want: "no --match"},
+		{texts: []string{whole, whole}, want: "each log only once"},
+		{texts: []string{whole, saved(vllm("pod=a", 0, 1))}, want: "only engine logs, or only answers"},
+		{texts: []string{whole}, match: "pod=a", want: "Remove --match"},
 	} {
 		_, err := readTexts(t, c.match, "", c.texts...)
 		expect.Says(t, c.want, err, c.want)

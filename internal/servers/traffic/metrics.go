@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -14,8 +13,8 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -110,7 +109,8 @@ func (f *fleet) selected(matrix model.Matrix) (kept model.Matrix, err error) {
 		}
 		for _, v := range stream.Values {
 			if v.Value < 0 || v.Value >= largest {
-				return nil, fmt.Errorf("%s at %s: %.6g: want a count", stream.Metric[model.MetricNameLabel], moment(int64(v.Timestamp)), float64(v.Value))
+				return nil, usererr.New("%s must be a count, but is %.6g at %s",
+					stream.Metric[model.MetricNameLabel], float64(v.Value), moment(int64(v.Timestamp)))
 			}
 		}
 		kept = append(kept, stream)
@@ -159,11 +159,14 @@ func (f *fleet) sorted() (all []*server) {
 	return all
 }
 
-var matchOne = advice.On("trace.match", "want one of them as --match")
+// askForOneMatch adds the remedy to an error that lists labels.
+func askForOneMatch(refusal *usererr.Error) error {
+	return refusal.Advise("trace.match", "Choose one of them with --match LABEL=VALUE.")
+}
 
 func (f *fleet) checkOneService() error {
 	if several := f.matched.list(2); several != "" {
-		return advice.Errorf("the metrics are of several models or scrape jobs (%s): %s", several, matchOne)
+		return askForOneMatch(usererr.New("the metrics are of several models or scrape jobs (%s)", several))
 	}
 	return nil
 }
@@ -211,9 +214,10 @@ func (f *fleet) seriesOf(labels model.Metric) *series {
 // noSeries is the error for a selection without any server.
 func (f *fleet) noSeries() error {
 	if found := f.others.list(1); found != "" {
-		return advice.Errorf("no series matches, but there are %s: %s", found, matchOne)
+		return askForOneMatch(usererr.New("no series matches, but there are %s", found))
 	}
-	return advice.Errorf("no series of %s: %s", strings.Join(namesOf(finished), " or "), advice.On("", "want a --period and a --match with the raw samples of vLLM, or of SGLang with --enable-metrics"))
+	return usererr.New("no series of %s was found", usererr.Or(namesOf(finished))).
+		Advise("", "Choose a --period and a --match that cover the raw samples of vLLM, or of SGLang started with --enable-metrics.")
 }
 
 // observation returns what has been collected, unless that is too little to rebuild requests from.
@@ -270,7 +274,9 @@ func (s *server) check() error {
 	hasServed := s.has[finished] || s.has[promptSum] || s.has[outputSum]
 	for _, r := range needed {
 		if hasServed && !s.has[r] {
-			return advice.Errorf("a server lacks %s: want all the engine's metrics, %s", strings.Join(namesOf(r), " or "), advice.On("", "and a --match on labels that all have"))
+			return usererr.New("a server lacks the metric %s", usererr.Or(namesOf(r))).
+				Remedy("Scrape and query all of the engine's metrics.").
+				Advise("", "In --match, use only labels that all of them have.")
 		}
 	}
 	return nil
@@ -332,5 +338,8 @@ func meanFlags(all rebuilt.Step) string {
 
 func moment(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
 
-// errWarned refuses an answer with warnings, which is how Thanos and remote reads tell of a partial one.
-var errWarned = errors.New("the answer may lack samples: want one without warnings")
+// refuseWarning refuses an answer with a warning, which is how Thanos and remote reads tell of a partial one.
+func refuseWarning(warning string) error {
+	return usererr.New("the answer may lack samples, because it has the warning %q", warning).
+		Remedy("Remove the cause of the warning, and repeat the query.")
+}

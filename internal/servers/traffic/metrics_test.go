@@ -191,8 +191,8 @@ func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 		{text: saved(vllm("job=a", 5, 5)), want: "no request"},
 		{text: saved(vllm("job=a", 0, 5_000_001)), want: "5,000,000*--period"},
 		{text: saved("vllm:request_prompt_tokens_count 0 1"), want: "lacks*vllm:request_prompt_tokens_sum"},
-		{text: saved("vllm:request_prompt_tokens_count 0 -1"), want: "00:00:15Z: -1"},
-		{text: saved("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "want a count"},
+		{text: saved("vllm:request_prompt_tokens_count 0 -1"), want: "is -1 at 1970-01-01T00:00:15Z"},
+		{text: saved("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "must be a count"},
 		{text: saved(vllm("pod=d", 0, 30) + strings.Replace(vllm("pod=p", 0, 30), " 300\n", " 30\n", 1)), want: "decode pool"},
 		{text: answerOf(matrixOf(300, vllm("job=a", 0, 300, 900))), want: "--input 100 --output 10 --cached 50.0% --rate 2"},
 		{text: one[:len(one)-9], want: "a whole answer"},
@@ -279,7 +279,7 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 	}{
 		{status: 401, want: tokenVariable},
 		{status: 403, want: tokenVariable},
-		{status: 307, want: "no redirect"},
+		{status: 307, want: "redirects are not followed"},
 		{status: 401, body: "no org id\n", want: "(no org id)*X-Scope-OrgID"},
 		{status: 429, body: "too many outstanding requests of SECRET-user with SECRET", want: "429 (too many outstanding requests"},
 		{status: 503, body: `{"status":"error","errorType":"timeout","error":"query timed out in queue"}`, want: "503 (query timed out in queue)"},
@@ -310,7 +310,7 @@ func TestASilentPrometheusTimesOut(t *testing.T) {
 func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
 	address, s := standIn(t, 100_000, 2, http.NotFound)
 	_, err := Fetch(address, s, 0)
-	expect.Says(t, "error", err, "over 5,000,000 requests")
+	expect.Says(t, "error", err, "more than the 5,000,000 requests")
 }
 
 func FuzzRead(f *testing.F) {

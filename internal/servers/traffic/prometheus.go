@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -57,7 +59,8 @@ func Public(path string) string {
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		return nil, errors.New("want an address such as http://prometheus:9090, with any password or query percent-encoded")
+		return nil, usererr.New("the address is not a valid URL").
+			Remedy("Write it like http://prometheus:9090, and percent-encode any password or query.")
 	}
 	return u, nil
 }
@@ -80,19 +83,26 @@ func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	defer response.Body.Close()
 	reason := p.reasonOf(response.Body, r)
-	var want string
+	return nil, statusError(status, reason)
+}
+
+// statusError refuses a response, for which the server may have given a reason.
+func statusError(status int, reason string) error {
+	refusal := func(reason string) *usererr.Error {
+		return usererr.New("the server answered with status %d (%.250s)", status, cmp.Or(reason, http.StatusText(status)))
+	}
+
 	switch {
 	case strings.Contains(reason, "no org id"): // Mimir and Cortex
-		want = ": want the address of a proxy that names your tenant in the header X-Scope-OrgID"
+		return refusal(reason).Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		want = ": want a valid bearer token in " + tokenVariable
+		return refusal(reason).Remedy("Put a valid bearer token into the environment variable %s.", tokenVariable)
 	case status == http.StatusNotFound:
-		want = ": want the address of a Prometheus, without /api/v1/query"
-	case status/100 == 3:
-		want = ": want the final address, because no redirect is followed"
-		reason = "" // it may repeat the URL
+		return refusal(reason).Remedy("Give the address of a Prometheus, without /api/v1/query.")
+	case status/100 == 3: // The reason may repeat the URL.
+		return refusal("").Remedy("Give the final address, because redirects are not followed.")
 	}
-	return nil, fmt.Errorf("status %d (%.250s)%s", status, cmp.Or(reason, http.StatusText(status)), want)
+	return refusal(reason)
 }
 
 // reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
@@ -195,7 +205,7 @@ func (p *prometheus) read(s Selection, names []string, into *fleet, isLast bool)
 		endMs := p.period.ToMs - int64(left)*hourMs
 		matrix, err := p.queryEach(s, names, endMs)
 		if err != nil {
-			return fmt.Errorf("the hour up to %s: %w", moment(endMs), p.withoutSecrets(err))
+			return usererr.New("the hour up to %s cannot be read: %w", moment(endMs), p.withoutSecrets(err))
 		}
 		if err := into.add(matrix); err != nil {
 			return err
@@ -232,11 +242,11 @@ func (p *prometheus) query(ctx context.Context, selector string, endMs int64) (m
 	matrix, isMatrix := value.(model.Matrix)
 	switch {
 	case os.IsTimeout(err):
-		return nil, errors.New("the query timed out: try again, or select fewer series with --match")
+		return nil, usererr.New("the query timed out").Remedy("Try again, or select fewer series with --match.")
 	case err != nil:
 		return nil, err
 	case len(warnings) > 0:
-		return nil, fmt.Errorf("%w, but got %q", errWarned, warnings[0])
+		return nil, refuseWarning(warnings[0])
 	case !isMatrix || slices.Contains(matrix, nil):
 		return nil, errNoMatrix
 	}
@@ -248,7 +258,11 @@ func (p *prometheus) withoutSecrets(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	return fmt.Errorf("%.400s", without(err.Error(), p.secrets))
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		err = usererr.New("the server cannot be reached (%v)", failed.Err).
+			Remedy("Check the host and the port, and that the server is running.")
+	}
+	return usererr.Of(err).Edited(func(text string) string { return fmt.Sprintf("%.400s", without(text, p.secrets)) })
 }
 
 // without hides the longer secrets first, since they may contain the shorter.

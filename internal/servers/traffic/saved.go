@@ -15,7 +15,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -24,7 +24,8 @@ var (
 	answerStart = regexp.MustCompile(`^\{[^\[]*"(resultType"|errorType"|result"\s*:\s*\[\s*\{\s*"(metric|values)")|^\{\s*"status"\s*:\s*"success"\s*,\s*"(warnings|infos)"`)
 	pageLine    = regexp.MustCompile(`(?m)^\w*(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?\r?$`)
 
-	errNoMatrix = errors.New(`the answer has no samples over time: want that to a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
+	errNoMatrix = usererr.New("the answer has no samples over time").
+			Remedy(`Query a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
 )
 
 // readSaved streams the answers in a file. Only one that is no strict JSON, such as an edited one with comments, is
@@ -58,13 +59,16 @@ func readAnswers(r io.Reader) (all model.Matrix, err error) {
 		}
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("%.200s: want a whole answer of Prometheus", err)
+			return nil, usererr.New("the file is not a whole answer of Prometheus (%.200s)", err).
+				Remedy("Save the answer again, unchanged.")
 		case a.failure != "":
-			return nil, fmt.Errorf("the query has failed with %.200q: want an answer with samples", a.failure)
+			return nil, usererr.New("the file has no samples, because its query failed with %.200q", a.failure).
+				Remedy("Correct the query, and save its answer again.")
 		case len(a.warnings) > 0:
-			return nil, fmt.Errorf("%w, but got %.200q", errWarned, a.warnings[0])
+			return nil, refuseWarning(fmt.Sprintf("%.200s", a.warnings[0]))
 		case a.resultType == "streams":
-			return nil, errors.New("this answer of Loki does not begin with the log of vLLM or SGLang; query only the containers of the engines")
+			return nil, usererr.New("this answer of Loki does not begin with the log of vLLM or SGLang").
+				Remedy("Query only the containers of the engines.")
 		case a.resultType != "matrix":
 			return nil, errNoMatrix
 		}
@@ -153,8 +157,9 @@ func ofAnswers(matrix model.Matrix, s Selection) (*observation, error) {
 
 // refusePage returns the error for one page of /metrics, with the means since its server started.
 func refusePage(r io.Reader, s Selection) error {
-	const refusal = "one page of /metrics has no rate: %s"
-	const want = "want the address of a Prometheus that scrapes it"
+	const givePrometheus = "Give the address of a Prometheus that scrapes it"
+	refusal := usererr.New("one page of /metrics has no rate of requests, only totals")
+
 	text, err := textfile.ReadAll(r)
 	if err != nil {
 		return err
@@ -179,10 +184,10 @@ func refusePage(r io.Reader, s Selection) error {
 		}
 	}
 	if err := f.checkOneService(); err != nil || min(sums[finished], sums[promptSum], sums[outputSum]) < 1 {
-		return errors.Join(advice.Errorf(refusal, advice.On("trace.input", want)), err)
+		return errors.Join(refusal.Advise("trace.input", "%s.", givePrometheus), err)
 	}
 	all := rebuilt.Step{Finished: int(sums[finished]), Hits: sums.reused(), Queried: sums[queried]}
 	all.Prompts.Sum = sums[promptSum]
 	all.Outputs.Sum = sums[outputSum]
-	return advice.Errorf(refusal, advice.On("trace.input", "%s, or your peak --rate with the page's means: %s", want, meanFlags(all)))
+	return refusal.Advise("trace.input", "%s, or your peak --rate with the page's means: %s", givePrometheus, meanFlags(all))
 }

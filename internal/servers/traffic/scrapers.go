@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -49,8 +49,8 @@ func (s *server) isCopyOf(other *server) (bool, error) {
 	}
 	share := agreement(s.totals, other.totals)
 	if share > most && share < nearlyAll {
-		return false, advice.Errorf("the samples cannot be assigned to servers, because %s have the same address and mostly the same counts: %s",
-			differences(s, other), matchOne)
+		return false, askForOneMatch(usererr.New("the samples cannot be assigned to servers").
+			Because("%s have the same address and mostly the same counts", differences(s, other)))
 	}
 	return share >= nearlyAll, nil
 }

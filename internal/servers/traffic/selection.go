@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -34,9 +35,15 @@ var firstMatcher = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:
 // Select reads the values of --match and --period, which may be empty.
 func Select(match, period string) (s Selection, err error) {
 	var p setting.Problems
-	p.Check(s.readMatch(match), "match", match, `label matchers of PromQL, such as model_name="chat",pod=~"chat-.*"`)
-	p.Check(period == "" || s.readPeriod(period), "period", period, fmt.Sprintf(
-		"a duration such as 7d, or FROM..TO such as 2026-03-02T09:00:00Z..2026-03-02T17:00:00Z, from 1 s to %d days", rebuilt.MaxDays))
+	if !s.readMatch(match) {
+		p.Add(invalid.Setting("match", match, usererr.Invalid(usererr.This, match, "label matchers of PromQL").
+			Remedy(`Write them like 'model_name="chat",pod=~"chat-.*"'.`)))
+	}
+	if period != "" && !s.readPeriod(period) {
+		valid := usererr.Words("a duration or a range of times, from 1 s to %d days long", rebuilt.MaxDays)
+		p.Add(invalid.Setting("period", period, usererr.Invalid(usererr.This, period, valid).
+			Remedy("Write it like 7d, or like 2026-03-02T09:00:00Z..2026-03-02T17:00:00Z.")))
+	}
 	return s, p.Err()
 }
 
@@ -114,10 +121,12 @@ func (s Selection) span(byDefault rebuilt.Span) rebuilt.Span {
 	return rebuilt.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
 }
 
-// refuse is the error for a selection that does not apply.
-func (s Selection) refuse(want string) error {
+// refuseForRebuilt is the error for a selection from the file in which a run has kept its traffic.
+func (s Selection) refuseForRebuilt() error {
+	conflict := usererr.Conflict(usererr.This, "traffic that is already rebuilt from metrics").
+		Remedy("Remove %s. To take a part of the traffic, use reprise trace slice.", usererr.This)
 	if s.matchers != nil {
-		return &setting.Error{Field: "match", Value: "set", Want: want}
+		return invalid.Setting("match", "set", conflict)
 	}
-	return &setting.Error{Field: "period", Value: "set", Want: want}
+	return invalid.Setting("period", "set", conflict)
 }

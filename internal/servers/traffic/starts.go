@@ -1,9 +1,9 @@
 package traffic
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -56,8 +56,9 @@ func (s *server) keepsFalling() bool {
 
 // notOneServer refuses counters that several servers have answered for in turn.
 func (s *server) notOneServer(when string) error {
-	return fmt.Errorf("the samples cannot be assigned to servers, because the counters of %.200s fall %s, as behind a load balancer: "+
-		"want each server scraped at its own address", s.labels, when)
+	return usererr.New("the samples cannot be assigned to servers").
+		Because("the counters of %.200s fall %s, as behind a load balancer", s.labels, when).
+		Remedy("Let Prometheus scrape each server at its own address.")
 }
 
 // countNewServers gives a server that appears during the period what it had counted before its first scrape. An old

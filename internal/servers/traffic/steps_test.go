@@ -74,7 +74,7 @@ func TestMeansNameACacheOnlyIfItWasAsked(t *testing.T) {
 	expect.Equal(t, "flags", meanFlags(all), "--input 100 --output 10")
 	for page, want := range map[string]string{
 		vllm(`{a="b"}`, 1):                   "--input 100 --output 10 --cached 50.0%",
-		"vllm:request_prompt_tokens_count 1": "that scrapes it",
+		"vllm:request_prompt_tokens_count 1": "that scrapes it.",
 	} {
 		got := refusePage(strings.NewReader(strings.ReplaceAll(page, ",", "")), Selection{}).Error()
 		expect.Equal(t, got, strings.HasSuffix(got, want), true)

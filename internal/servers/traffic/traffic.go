@@ -6,8 +6,6 @@ package traffic
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"io"
 	"reflect"
 	"slices"
@@ -17,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -70,7 +68,8 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	first := kindOf(inputs[0])
 	for _, in := range inputs[1:] {
 		if kindOf(in) != first || first == rebuiltFile {
-			return nil, fmt.Errorf("%s and %s: want only logs or only answers of Prometheus; reprise trace mix joins other traffic", inputs[0].Name(), in.Name())
+			return nil, usererr.New("%s and %s cannot be read together", inputs[0].Name(), in.Name()).
+				Remedy("Give only engine logs, or only answers of Prometheus. To join other traffic, use reprise trace mix.")
 		}
 	}
 	for _, in := range inputs {
@@ -102,7 +101,7 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	case first == logFile:
 		err = cmp.Or(o.selectOfLogs(s), o.checkDistinct())
 	case s.matchers != nil || s.length > 0:
-		err = s.refuse("nothing: the traffic is rebuilt already, and reprise trace slice cuts it")
+		err = s.refuseForRebuilt()
 	}
 	if err == nil && t == nil {
 		t, err = o.rebuild(context)
@@ -130,7 +129,7 @@ func named(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", name, err)
+	return usererr.Of(err).At(name)
 }
 
 // observation is what a source says of its servers.
@@ -148,7 +147,7 @@ func (o *observation) checkDistinct() error {
 	for i, s := range o.servers {
 		isBusy := rebuilt.Total(o.servers[i:i+1]).Finished > 0
 		if isBusy && slices.ContainsFunc(o.servers[:i], func(other rebuilt.Server) bool { return reflect.DeepEqual(s, other) }) {
-			return errors.New("two servers have the same lines: want each log once")
+			return usererr.New("two servers have the same lines").Remedy("Give each log only once.")
 		}
 	}
 	return nil
@@ -157,11 +156,13 @@ func (o *observation) checkDistinct() error {
 func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
 	all := rebuilt.Total(o.servers)
 	if stepMs := rebuilt.UsualStepMs(o.servers); stepMs > longestStepMs && all.Finished > 0 {
-		return nil, advice.Errorf("the samples are %s apart: want at most 2 min, %s",
-			human.Bound(float64(stepMs)), advice.On("trace.input", "or give their means, which are as good: %s --rate %.4g", meanFlags(all), peakRate(o.servers)))
+		return nil, usererr.New("the samples must be at most 2 min apart, but are %s apart", human.Bound(float64(stepMs))).
+			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g", meanFlags(all), peakRate(o.servers))
 	}
 	if all.Outputs.Sum > 2*float64(all.Finished) && slices.ContainsFunc(o.servers, onlyPrefills) {
-		return nil, advice.Errorf("some servers only prefill, so each request is counted twice: want only the decode pool, %s", advice.On("trace.match", "by --match or by its logs"))
+		return nil, usererr.New("some servers only prefill, so each request is counted twice").
+			Remedy("Give only the logs or the metrics of the decode pool.").
+			Advise("trace.match", "Select its metrics with --match LABEL=VALUE.")
 	}
 	t, err := rebuilt.From(o.servers, cmp.Or(min(context, o.context), context, o.context), o.gateway...)
 	if err != nil {

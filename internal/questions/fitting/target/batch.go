@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // vLLM reports its limit on the running requests only in its development mode, so bursts of small requests find it.
@@ -68,7 +69,7 @@ func (p *Probe) findLimit(ctx context.Context, server *pages, largest Load, o Op
 		found.IsLimit = isLimit && running >= found.Running && r.Disturbed == ""
 		found.Running = max(found.Running, running)
 		if isRefused {
-			o.Say(err.Error())
+			o.Say(usererr.Of(err).OneLine())
 		}
 		if isRefused || r.Disturbed != "" {
 			break

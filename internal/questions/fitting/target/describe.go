@@ -2,7 +2,6 @@ package target
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -34,10 +34,11 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	}
 	like := config.Like(&report.Server)
 	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
-		return errors.New("--gpu: not given: want the GPU of the server, which does not report it")
+		return usererr.New("no GPU was given, and the server does not report it").
+			Remedy("Add the server's GPU, such as --gpu h100.")
 	} else if cmp.Or(l.ModelName, like[tunable.Model]) == "" {
 		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
-		return fmt.Errorf("--model: not given, and the server's %q is not in the catalogue: want its name there, or its config.json", checkpoint)
+		return usererr.New("the server's model %q is not in the catalogue", checkpoint).Remedy(fitting.AddModel)
 	}
 	share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization)
 	reportsOtherShare := cmp.Or(like[tunable.MemoryShare], share) != share
@@ -63,7 +64,8 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	differences, err := point.Differences(report)
 	for _, d := range differences {
 		if slices.Contains([]string{tunable.Engine, tunable.TensorParallel, tunable.Model}, d.Key) {
-			return fmt.Errorf("%s: %s: want %s, which the server reports", d.Name(), d.Described, d.Reported)
+			return usererr.New("%s is %s, but the server reports %s", d.Name(), d.Described, d.Reported).
+				Remedy("Change it to %s, or check that --target names the right server.", d.Reported)
 		}
 	}
 	fitting.Doubt(report.Name, differences, &p.findings)
@@ -90,7 +92,7 @@ func planOf(base *config.Base) (*run.Plan, error) {
 	}
 	plan := point.Plan()
 	if plan.Pools[0].Sharded == nil {
-		return nil, fmt.Errorf("latency.model: %q: want roofline, with --gpu and --model", plan.Pools[0].Latency.Model)
+		return nil, fitting.RefuseLatencyModel(plan.Pools[0].Latency.Model)
 	}
 	return plan, point.Explain(plan.BuildModels())
 }
@@ -108,10 +110,12 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 	p.coversAll = reported == ranks && p.Server.Workers <= 1 || ranks == 1
 	switch {
 	case speculates:
-		return errors.New("--target: the server uses speculative decoding, and random tokens would give it a false acceptance rate: " +
-			"want a server without it, or a log or a benchmark with your own prompts")
+		return usererr.New("--target cannot measure a server that uses speculative decoding").
+			Because("random tokens would give it a false acceptance rate").
+			Remedy("Measure a server without it, or fit to a request log or a benchmark with your own prompts.")
 	case reported > 1 && reported != ranks && reported != instances:
-		return fmt.Errorf("--target: %s has %d replicas or data-parallel ranks, but the configuration has %d: want the URL of one worker, or their number in --instances or --dp", p.Server.URL, reported, ranks)
+		return usererr.New("%s has %d replicas or data-parallel ranks, but the configuration has %d", p.Server.URL, reported, ranks).
+			Remedy("Use --instances %d for replicas or --dp %[1]d for ranks, or give --target the URL of one worker.", reported)
 	}
 	return nil
 }

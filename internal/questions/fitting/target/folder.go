@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // indexFile lists the finished runs in the folder of a measurement. Each lies beside it, under its load's name.
@@ -52,11 +52,13 @@ func readIndex(dir string) (x index, err error) {
 	}
 	text, err := os.ReadFile(filepath.Join(dir, indexFile))
 	if err != nil || json.Unmarshal(text, &x) != nil || x.Server.URL == "" {
-		return x, fmt.Errorf("%s: exists, and is not from reprise fit --target: want another --out", dir)
+		return x, usererr.New("%s already exists, and was not written by reprise fit --target", dir).Remedy("Choose another --out.")
 	}
 	for _, r := range x.Runs {
 		if !filepath.IsLocal(r.Name) || r.Clients < 1 {
-			return x, fmt.Errorf("%s: run %q of %d clients: want the file that reprise fit --target wrote", filepath.Join(dir, indexFile), r.Name, r.Clients)
+			return x, usererr.New("the run %q of %d clients is not one that reprise fit --target writes", r.Name, r.Clients).
+				At(filepath.Join(dir, indexFile)).
+				Remedy("Restore the file, or measure again with --target and another --out.")
 		}
 	}
 	return x, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -97,7 +98,8 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 		return nil, err
 	}
 	if len(p.index.Runs) != len(usualLoads) {
-		return nil, fmt.Errorf("%s: has %d of %d loads: want them all: repeat the command with --target", dir, len(p.index.Runs), len(usualLoads))
+		return nil, usererr.New("the measurement in %s is unfinished, with %d of %d loads", dir, len(p.index.Runs), len(usualLoads)).
+			Remedy("Repeat the command with --target to measure the rest.")
 	}
 	p.reported = new(p.index.Server)
 	for _, r := range p.index.Runs {
@@ -137,7 +139,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	}
 	isBusy := server.isBusy(ctx)
 	if isBusy && !o.WhileBusy {
-		err = fmt.Errorf("%s is serving requests, which the measurement would slow down: want an idle server, or %s", p.Server.URL, insist)
+		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).Remedy(waitOrInsist)
 	} else if !now.Frontend {
 		err = p.checkInstances(now, o)
 	}
@@ -258,7 +260,8 @@ func (p *Probe) replay(ctx context.Context, server *pages, l Load, dir string, o
 		err = p.checkInstances(now, o)
 	}
 	if err == nil && !p.accepts(other, o) {
-		err = fmt.Errorf("during the load %s, the server %s, which would be mistaken for slower forward passes: want an idle server, or %s", l.Name, other, insist)
+		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes", l.Name, other).
+			Remedy(waitOrInsist)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return kept{}, err
@@ -281,10 +284,12 @@ func failure(l Load, failed live.Failures) error {
 	if first.Status >= http.StatusBadRequest {
 		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
 	}
+
+	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, l.Requests, errFailed, l.Name, cause)
 	if first.Status == http.StatusTooManyRequests {
-		cause += fmt.Sprintf("; --concurrency limits the open requests, which were up to %d", l.Clients)
+		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", l.Clients)
 	}
-	return fmt.Errorf("load %s: %d of %d %w, the first with: %s", l.Name, failed.Calls, l.Requests, errFailed, cause)
+	return err
 }
 
 // Prepare returns the correction of a finished measurement.

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -52,7 +53,8 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	room := int(cacheShare * float64(cacheTokens(plan)))
 	longest := longestRequest(plan, context)
 	if longest < leastContext {
-		return nil, fmt.Errorf("--target: the server has room for requests of %d tokens: want at least %d", longest, leastContext)
+		return nil, usererr.New("--target needs room for requests of at least %d tokens, but the server has room for %d", leastContext, longest).
+			Remedy("Start the server with a longer context or a larger KV cache.")
 	}
 	scale := 1.0
 	for _, l := range usualLoads {

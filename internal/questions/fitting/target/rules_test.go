@@ -31,7 +31,7 @@ func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
 	loads, err := planLoads(plan, 3986, 0)
 	expect.NoError(t, err)
 	expect.Same(t, "loads", loads[:3], []Load{{"lone", 250, 50, 6, 18}, {heavy, 500, 100, 60, 180}, {"long", 3000, 50, 24, 72}})
-	for context, want := range map[int]string{128: "", 127: "want at least 128"} {
+	for context, want := range map[int]string{128: "", 127: "at least 128 tokens"} {
 		_, err = planLoads(plan, context, 0)
 		expect.Says(t, context, err, want)
 	}
@@ -62,10 +62,10 @@ func TestReplicasMustBeTheDescribedInstancesOrRanks(t *testing.T) {
 
 func TestOnlyAWholeIndexIsFittedWithoutItsServer(t *testing.T) {
 	for want, runs := range map[string][]kept{
-		"":                 slices.Repeat([]kept{{Load: Load{Name: "a", Clients: 1}}}, 5),
-		"has 1 of 5 loads": {{Load: Load{Name: "a", Clients: 1}}},
-		"of 0 clients":     {{Load: Load{Name: "a"}}},
-		`run "../a"`:       {{Load: Load{Name: "../a", Clients: 1}}},
+		"":                  slices.Repeat([]kept{{Load: Load{Name: "a", Clients: 1}}}, 5),
+		"with 1 of 5 loads": {{Load: Load{Name: "a", Clients: 1}}},
+		"of 0 clients":      {{Load: Load{Name: "a"}}},
+		`run "../a"`:        {{Load: Load{Name: "../a", Clients: 1}}},
 	} {
 		dir := t.TempDir()
 		expect.Same(t, "empty", IsFolder(dir), false)

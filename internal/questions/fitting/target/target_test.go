@@ -242,7 +242,7 @@ func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulated(t, short...))
 		s.hidden = "/metrics"
-		s.refuses("give their number in --instances", short...)
+		s.refuses("add their number with --instances", short...)
 		if s.bodies != nil {
 			t.Errorf("it got %d requests", len(s.bodies))
 		}
@@ -350,7 +350,7 @@ func TestDraftsAndContradictionsAreRefused(t *testing.T) {
 	}{
 		{drafts, nil, "speculative decoding"},
 		{nil, drafts, "speculative decoding"},
-		{nil, []string{"latency.model_name=qwen3-8b"}, "--model: qwen3-8b: want llama-3.1-8b"},
+		{nil, []string{"latency.model_name=qwen3-8b"}, "--model is qwen3-8b, but the server reports llama-3.1-8b"},
 		{[]string{"cluster.num_instances=2"}, nil, "has 2 replicas"},
 		{[]string{"cluster.num_instances=2"}, []string{"cluster.num_instances=3"}, "has 2 replicas"},
 	} {
@@ -443,7 +443,7 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 		if err := os.MkdirAll(filepath.Join(s.dir, "lone"), 0o777); err != nil {
 			t.Fatal(err)
 		}
-		s.refuses("is not from reprise fit", short...)
+		s.refuses("was not written by reprise fit", short...)
 	})
 }
 

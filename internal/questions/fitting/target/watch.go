@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // A server's gauges and counters lag behind its answers, so they are read a few times before they are believed.
@@ -57,7 +58,7 @@ func (p *pages) pastStaleGauge(ctx context.Context, first serverinfo.Activity) s
 
 func isIdle(a serverinfo.Activity) bool { return !a.Busy }
 
-const insist = "add --while-busy to measure it all the same"
+const waitOrInsist = "Wait until the server is idle, or add --while-busy to measure it all the same."
 
 // unobserved is the clause for a load during which other traffic could not be seen.
 const unobserved = "may have served other requests, which its metrics do not show"
@@ -97,12 +98,14 @@ func (p *Probe) checkInstances(now serverinfo.Activity, o Options) error {
 	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
 	switch {
 	case now.Workers > described && !o.WhileBusy:
-		return fmt.Errorf("%s has %d workers, but the configuration has %d: want their number in --instances", p.Server.URL, now.Workers, described)
+		return usererr.New("%s has %d workers, but the configuration has %d", p.Server.URL, now.Workers, described).
+			Remedy("Give their number with --instances %d.", now.Workers)
 	case now.Workers > described: // those of other models count too
 		p.index.Uncounted = true
 	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
-		return fmt.Errorf("%s has no counter that confirms that one server answers, and several would be mistaken for a fast one: "+
-			"want one worker with /metrics (SGLang needs --enable-metrics), or make sure that the servers are idle and give their number in --instances", p.Server.URL)
+		return usererr.New("%s has no counter that confirms that one server answers, and several would be mistaken for a fast one", p.Server.URL).
+			Remedy("Give --target the URL of one worker with /metrics, for which SGLang needs --enable-metrics.").
+			Remedy("Or make sure that the servers are idle, and add their number with --instances N.")
 	}
 	return nil
 }
@@ -124,8 +127,9 @@ func (p *Probe) otherTraffic(
 	case !before.Known || !p.countsAll(now):
 		clause = unobserved
 	case !hasAll(now):
-		err = fmt.Errorf("%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there: want the URL of one worker, or their number in --instances",
-			p.Server.URL, human.Count(float64(outputs)))
+		err = usererr.New("%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there",
+			p.Server.URL, human.Count(float64(outputs))).
+			Remedy("Give --target the URL of one worker, or add their number with --instances N.")
 	case otherPrompts > slack(prompts) || otherOutputs > slack(outputs):
 		clause = fmt.Sprintf("served other requests with %s prompt and %s output tokens", human.Count(float64(max(0, otherPrompts))), human.Count(float64(max(0, otherOutputs))))
 	case now.Busy:
