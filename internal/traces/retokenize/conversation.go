@@ -89,7 +89,7 @@ func (c *conversation) extend(from *conversation) error {
 	case from == nil:
 		return usererr.Invalid("messages.extends", c.Extends, "an earlier call of the task with text")
 	case c.Keep < 0 || c.Keep > len(from.Messages):
-		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to the %d messages of %s", len(from.Messages), c.Extends))
+		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(from.Messages), c.Extends))
 	}
 	c.Messages = slices.Concat(from.Messages[:c.Keep], c.Messages)
 	c.fillings = from.fillings

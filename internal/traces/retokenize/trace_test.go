@@ -151,8 +151,8 @@ func TestAConversationInheritsWhatItsAPIKeeps(t *testing.T) {
 		`{"api":"responses","previous":"0","messages":["hi"]}`:                        "[" + turns + " false",
 		`{"api":"messages","extends":"0","keep":0,"messages":[` + ask + `]}`:          "[system:old user:hi] true",
 		`{"api":"chat","messages":[` + ask + `]}`:                                     "[user:hi] false",
-		`{"api":"messages","extends":"0","keep":2}`:                                   "want 0 to 1",
-		`{"api":"messages","extends":"0","keep":-1}`:                                  "want 0 to 1",
+		`{"api":"messages","extends":"0","keep":2}`:                                   "must be from 0 to 1",
+		`{"api":"messages","extends":"0","keep":-1}`:                                  "must be from 0 to 1",
 		`{"previous":"nobody","messages":[` + ask + `]}`:                              "messages.previous",
 	} {
 		expect.Says(t, second, fmt.Sprint(talkOf(thread, second)), want)
