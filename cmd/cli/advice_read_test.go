@@ -92,6 +92,8 @@ func readAdvice(words []string, isOperand func(string) bool) (a advised) {
 		a.leftOut = "goes on in words"
 	case strings.Contains(a.line, "://") || cmd.Name() == "add" && operands > 0:
 		a.leftOut = "needs another host"
+	case cmd.Flag("listen") != nil && !onlyShows && !slices.Contains(words[:n], "--listen"):
+		a.leftOut = "listens on a fixed port"
 	}
 	return a
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/gate"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -66,7 +67,8 @@ func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
 		case class == "":
 			*sla = metrics.SLA{TTFTMs: ttft, ITLMs: tpot, E2EMs: e2e, MakespanMs: makespan, Slowdown: slowdown}
 		case makespan != nil || slowdown != nil:
-			return nil, fmt.Errorf("class %q: want makespan and slowdown before any class, or in an --slo of their own: they apply to all tasks", class)
+			return nil, usererr.New("makespan and slowdown apply to all tasks, so they cannot follow the class %q", class).
+				Remedy("Put them before any class, or in an --slo of their own.")
 		default:
 			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{Name: class, TTFTMs: ttft, TPOTMs: tpot, E2EMs: e2e}))
 		}
@@ -83,7 +85,8 @@ func (f *failOn) add(cmd *cobra.Command) {
 		conditions, err := gate.ParseConditions(list)
 		for _, c := range conditions {
 			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
-				return fmt.Errorf("%q: want the code of a finding, such as overload, or a comparison such as \"p99_ttft>800ms\", or slo", c.Code())
+				return usererr.Unknown(usererr.This, "condition", c.Code(), nil).
+					Remedy("Use slo, a comparison such as 'p99_ttft>800ms', or the code of a finding, such as overload.")
 			}
 		}
 		*f = append(*f, conditions...)
@@ -95,10 +98,15 @@ func (f *failOn) add(cmd *cobra.Command) {
 func (f failOn) validate(sla *metrics.SLA) error {
 	for _, c := range f {
 		if c.NeedsSLO() && sla == nil {
-			return fmt.Errorf("--fail-on %v: no SLO: want --slo as well", c)
+			return missingSLO(fmt.Sprint("--fail-on ", c))
 		}
 	}
 	return nil
+}
+
+// missingSLO refuses a flag that has no meaning without an SLO.
+func missingSLO(flag string) error {
+	return usererr.Needs(flag, "an SLO").Remedy("Add one, such as%s.", exampleSLO)
 }
 
 // check returns an error that lists every condition that holds.

@@ -2,11 +2,10 @@ package cli
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
@@ -28,13 +27,18 @@ func (f columnFlag) String() string {
 func (f columnFlag) Set(text string) error {
 	thing, field, _ := strings.Cut(text, "=")
 	things := f.columns.Keys()
-	if !slices.Contains(things, thing) || field == "" {
-		return fmt.Errorf("want THING=FIELD, such as input=usage.in, where THING is one of %s", invalid.Among(thing, things, "reprise trace info --help"))
+	if field == "" {
+		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").Remedy("For THING, use %s.", usererr.Or(things))
 	}
+	if !slices.Contains(things, thing) {
+		return usererr.Unknown(usererr.This, "kind of column", thing, things).
+			Remedy("Put your log's own name last, as in --column input=usage.in. For all kinds, run: reprise trace info --help")
+	}
+
 	var given map[string]string
 	_ = json.Unmarshal([]byte(f.String()), &given) // nothing is given at first
 	if earlier := given[thing]; earlier != "" && earlier != field {
-		return fmt.Errorf("want one field for %s, which is %q already", thing, earlier)
+		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, thing, earlier, field).Remedy("Remove one of them.")
 	}
 	one, _ := json.Marshal(map[string]string{thing: field})
 	return json.Unmarshal(one, f.columns)

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"runtime/debug"
@@ -18,8 +17,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // verdictFlags are the flags that compare and report share.
@@ -49,23 +50,23 @@ func (f *verdictFlags) addPrimary(cmd *cobra.Command) {
 func (f *verdictFlags) options() (o compare.Options, err error) {
 	o.Failures = compare.Failures(f.failures)
 	if !slices.Contains(failureModes, f.failures) {
-		return o, fmt.Errorf("--failures: %q: want auto, infinite or ignore", f.failures)
+		return o, usererr.Unknown("--failures", "mode", f.failures, failureModes)
 	}
 	o.Show, err = compare.ParsePercent(f.show)
 	if err != nil || o.Show < 0.001 {
-		return o, fmt.Errorf("--show: %q: want a percentage from 0.1%%, such as 3%%", f.show)
+		return o, usererr.Invalid("--show", f.show, "a percentage of at least 0.1%, such as 3%")
 	}
 	for _, name := range f.primary {
 		key, err := compare.Key(name)
 		if err != nil {
-			return o, fmt.Errorf("--primary: %w", err)
+			return o, blameFlag("--primary", err)
 		}
 		o.Primary = append(o.Primary, key)
 	}
 	if f.by != "" {
 		o.By, err = compare.ParseGrouping(f.by)
 		if err != nil {
-			return o, fmt.Errorf("--by: %w", err)
+			return o, blameFlag("--by", err)
 		}
 	}
 	return o, nil
@@ -93,7 +94,7 @@ func (f *compareFlags) gatedOptions() (compare.Options, error) {
 	for _, text := range f.gates {
 		gate, err := compare.ParseGate(text)
 		if err != nil {
-			return o, fmt.Errorf("--fail-on-regression: %w", err)
+			return o, blameFlag("--fail-on-regression", err)
 		}
 		o.Gates = append(o.Gates, gate)
 	}
@@ -160,7 +161,7 @@ func groupsOf(cmd *cobra.Command, args []string) ([][]string, error) {
 	if dash >= 0 {
 		base, rest := slices.Clone(args[:dash]), slices.Clone(args[dash:])
 		if slices.Contains(rest, "--") {
-			return nil, errors.New(`"--" is given twice: want two sides`)
+			return nil, usererr.New(`"--" is given twice, but there are only two sides`).Remedy("Keep the one between the base runs and the new runs.")
 		}
 		if err := flags.Parse(rest); err != nil {
 			return nil, cmd.FlagErrorFunc()(cmd, err)
@@ -170,13 +171,13 @@ func groupsOf(cmd *cobra.Command, args []string) ([][]string, error) {
 		}
 		groups = [][]string{base, flags.Args()}
 		if dash == 0 || len(rest) == 0 || flags.NArg() == 0 {
-			return nil, errors.New(`a side has no run: want runs before and after "--"`)
+			return nil, usererr.New(`one side of "--" has no run`).Remedy(`Name the base runs before "--", and the new runs after it.`)
 		}
 	}
 	if len(groups) == 0 {
-		return nil, fmt.Errorf("no run: want a folder that simulate or replay wrote with --out\nSee: %s --help", cmd.CommandPath())
+		return nil, tooFewArguments(cmd)
 	}
-	return groups, cmd.ValidateFlagGroups()
+	return groups, checkExclusiveFlags(flags)
 }
 
 func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
@@ -186,8 +187,12 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case err != nil || paths == nil:
 		return err
-	case len(paths) != 2:
-		return errors.New(`no "--": want two sides, as in: reprise compare BASE... -- NEW...` + "\nSee: reprise compare --help")
+	case len(paths) == 1:
+		return usererr.New("compare needs two runs, but only %s was given", args[0]).
+			Remedy("Add the run to compare it with: reprise compare %s OTHER", servercmd.Quote(args[0]))
+	case len(paths) > 2:
+		return usererr.New("compare cannot tell which of the %d runs are the base", len(paths)).
+			Remedy(`Put "--" between the two sides: reprise compare BASE... -- NEW...`)
 	case f.variation:
 		return f.vary(cmd.OutOrStdout(), cmd.ErrOrStderr(), paths)
 	}
@@ -219,11 +224,12 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 	results := compared.Results
 	for _, r := range results {
 		if f.strict && r.Interrupted != nil {
-			return fmt.Errorf("--strict: %s was interrupted: complete it with replay --resume", human.Printable(r.Interrupted[0]))
+			return usererr.New("--strict refuses %s, because it was interrupted", human.Printable(r.Interrupted[0])).
+				Remedy("Complete it by repeating its replay with --resume, or remove --strict.")
 		}
 		differs := "work differs: " + human.Printable(reports.Differences(r.Work...))
 		if !r.SameWork && f.strict {
-			return errors.New("--strict: " + differs)
+			return usererr.New("--strict refuses these runs, because their %s", differs).Remedy("Remove --strict to compare them anyway.")
 		} else if !r.SameWork && f.csv {
 			remark(cmd.ErrOrStderr(), differs)
 		}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Exit codes.
@@ -41,7 +41,7 @@ const noFile = "interrupted: no file was written"
 
 // notReplaced is the error of a command whose result went beside the one that it was to replace.
 func notReplaced(old, beside, why string) error {
-	return fail(fmt.Errorf("%s is unchanged, because the new result %s: that one is in %s", old, why, beside))
+	return fail(usererr.New("%s is unchanged, because the new result %s", old, why).Remedy("Find the new result in %s.", beside))
 }
 
 // also adds a later error to the first. It is printed last, and sets the exit code only if it is alone.
@@ -52,7 +52,7 @@ func also(first, later error) error {
 	case errors.Is(first, errInterrupted):
 		return &failure{interrupted, later}
 	}
-	return &failure{report(first, io.Discard), fmt.Errorf("%v\nreprise: %v", first, later)}
+	return &failure{report(first, io.Discard), errors.New(messageOf(first) + "\n" + messageOf(later))}
 }
 
 // errInterrupted ends an interrupted command that has already printed its message.
@@ -70,12 +70,12 @@ func report(err error, w io.Writer) int {
 		remark(w, noFile)
 		return interrupted
 	case errors.As(err, &f):
-		remark(w, err.Error())
+		printError(w, err)
 		return f.code
 	case errors.As(err, new(logruns.TempError)):
-		remark(w, err.Error())
+		printError(w, err)
 		return failed
 	}
-	remark(w, err.Error())
+	printError(w, err)
 	return refused
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,16 +9,23 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // explainSpeed holds a measurement against the described servers. flag is one of those that describe them.
 func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag string) error {
 	if slices.ContainsFunc(args, isSimulation) {
-		return fmt.Errorf("--%s: want it only with a benchmark's result, a log or a replay: a simulation describes its own servers", flag)
+		return usererr.Conflict("--"+flag, "a simulated run").Because("a simulation describes its own servers").
+			Remedy("Remove --%s, or name a benchmark's result, a log or a replay.", flag)
 	}
-	if f.options.Trace != nil || f.options.Attain > 0 && f.options.Target == nil {
-		return fmt.Errorf("--%s: want no --trace beside it, and --attain only with --slo", flag)
+	if f.options.Trace != nil {
+		return usererr.Conflict("--trace", "--"+flag).Because("a server's speed is judged on the measured requests").
+			Remedy("Remove --trace.")
 	}
+	if f.options.Attain > 0 && f.options.Target == nil {
+		return missingSLO("--attain")
+	}
+
 	paths, err := measurements(args)
 	if err != nil {
 		return err

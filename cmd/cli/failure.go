@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
@@ -22,9 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
@@ -60,17 +57,23 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // failureOf describes the error that has ended a command with an exit code.
 func failureOf(err error, code int) study.Failure {
-	f := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: human.HideKeys(withSize(err).Error())}
+	f := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: messageOf(withSize(err))}
 	f.Size = sizeIn(err)
+
 	f.Problems = problemsOf(err)
 	if f.Problems == nil {
-		f.Problems = []study.Problem{{Text: err.Error()}}
+		f.Problems = make([]study.Problem, 1)
+	}
+	// Only a setting's problem stands without the places that its wrappers have added.
+	isOfSetting := errors.As(err, new(*keys.Problem)) || errors.As(err, new(*setting.Error))
+	if len(f.Problems) == 1 && !isOfSetting {
+		f.Problems[0].Text = err.Error()
 	}
 	for i := range f.Problems {
-		f.Problems[i].Text = human.HideKeys(f.Problems[i].Text)
-		f.Problems[i].Advice = cmp.Or(f.Problems[i].Advice, advice.Among(f.Problems[i].Text))
+		f.Problems[i].Text = publicText(f.Problems[i].Text, err)
 		f.Problems[i].Advice.Text = human.HideKeys(f.Problems[i].Advice.Text)
 	}
+
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		f.Shortage = shortageOf(short)
 		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
@@ -119,7 +122,7 @@ func addRemedies(s *study.Sweep, lab *sweep.Lab, base *config.Base, grid sweep.G
 // withSize adds a line with the size of the model to an error, if [sizeIn] finds one.
 func withSize(err error) error {
 	if size := sizeIn(err); size != nil {
-		return fmt.Errorf("%w\n%s", err, size.Text)
+		return usererr.Of(err).Remedy("%s.", size.Text)
 	}
 	return err
 }
@@ -132,37 +135,48 @@ func sizeIn(err error) *study.ModelSize {
 	return nil
 }
 
-// problemsOf returns the outermost errors inside err that name a key or a flag.
-func problemsOf(err error) (list []study.Problem) {
+// problemsOf returns the outermost errors inside err that name a key or a flag, or that have advice.
+func problemsOf(err error) (problems []study.Problem) {
 	switch e := err.(type) {
 	case *keys.Problem:
-		return []study.Problem{{Key: e.Key, Flag: flagAt(e.At), Text: e.Text}}
+		return []study.Problem{{Key: e.Key, Flag: flagAt(e.At), Text: e.Text, Advice: e.Message().Advice()}}
 	case *setting.Error:
-		if flag := flagAt(e.Field); flag != "" {
-			return []study.Problem{{Flag: flag, Text: e.Error()}}
+		problem := study.Problem{Flag: flagAt(e.Field), Text: e.Error(), Advice: e.Message().Advice()}
+		if problem.Flag == "" {
+			problem.Key = e.Field
 		}
-		return []study.Problem{{Key: e.Field, Text: e.Error()}}
-	case *usererr.Error:
-		if e.Flag() == "" && e.Advice().Text == "" {
-			return problemsOf(e.Unwrap())
-		}
-		return []study.Problem{{Key: e.Advice().Key, Flag: e.Flag(), Text: e.Error(), Advice: e.Advice()}}
-	case *advice.Error:
-		return []study.Problem{{Key: e.Advice.Key, Text: e.Message, Advice: e.Advice}}
-	case *invalid.Argument:
-		return []study.Problem{{Flag: flagAt(e.At), Text: e.Cause.Error()}}
-	case *pflag.InvalidValueError:
-		return []study.Problem{{Flag: "--" + e.GetFlag().Name, Text: e.Error()}}
-	case *pflag.ValueRequiredError:
-		return []study.Problem{{Flag: "--" + e.GetFlag().Name, Text: e.Error()}}
-	case interface{ Unwrap() error }:
-		return problemsOf(e.Unwrap())
-	case interface{ Unwrap() []error }:
-		for _, inner := range e.Unwrap() {
-			list = append(list, problemsOf(inner)...)
+		return []study.Problem{problem}
+	}
+
+	for _, cause := range causesOf(err) {
+		problems = append(problems, problemsOf(cause)...)
+	}
+	if worded, ok := err.(interface{ Message() *usererr.Error }); ok && worded.Message() != nil {
+		return problemsUnder(worded.Message(), problems)
+	}
+	return problems
+}
+
+// problemsUnder gives the problems of a message's causes its remedies, unless the message is itself the problem.
+func problemsUnder(message *usererr.Error, causes []study.Problem) []study.Problem {
+	flag := message.Flag()
+	cause := message.Unwrap()
+	blamesOwnFlag := flag != "" && (cause == nil || usererr.Of(cause).Flag() != flag)
+	hasDetails := flag != "" || message.Advice().Text != ""
+	if blamesOwnFlag || (causes == nil && hasDetails) {
+		return []study.Problem{{Key: message.Advice().Key, Flag: flag, Text: message.Error(), Advice: message.Advice()}}
+	}
+
+	for i := range causes {
+		problem := &causes[i]
+		problem.Advice = cmp.Or(problem.Advice, message.Advice())
+		for _, remedy := range message.Remedies() {
+			if !strings.Contains(problem.Text, remedy) {
+				problem.Text += "\n  " + remedy
+			}
 		}
 	}
-	return list
+	return causes
 }
 
 // flagAt returns the flag of a place such as "--vary rate=0", or "" for a place in a file.

@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -105,6 +106,8 @@ func (f *fitFlags) addDescription(cmd *cobra.Command) {
 	f.correction.add(cmd)
 }
 
+const nameMeasurement = "Name a benchmark's result, a log, or the folder of a run."
+
 // choose runs the kind of fit that the arguments call for.
 func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 	if err := checkFitOutput(f.out); err != nil {
@@ -114,17 +117,29 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Changed("target"):
 		return f.runTarget(cmd, args)
 	case f.whileBusy:
-		return errors.New("--while-busy: want --target as well")
+		return usererr.Needs("--while-busy", "--target").Remedy("Add --target URL to measure a server, or remove --while-busy.")
 	case len(args) == 1 && len(f.logs) == 0 && target.IsFolder(args[0]):
 		return f.runKept(cmd, args[0])
 	case slices.ContainsFunc(args, isEngineLog):
 		return f.runEngineLog(cmd, args)
 	case f.requests && len(f.logs) > 0:
-		return errors.New("--pass-log: want no log of forward passes with --requests")
+		return usererr.Conflict("--pass-log", "--requests").Because("a fit uses the times of either forward passes or requests").
+			Remedy("Remove one of them.")
 	case f.requests && len(args) == 0:
-		return errors.New("--requests: want the folders of runs, a log or a benchmark's result")
+		return usererr.Needs("--requests", "measured requests").Remedy(nameMeasurement)
+	case len(args) == 0 && len(f.logs) == 0:
+		return usererr.Needs("fit", "a measurement of your server").
+			Remedy(nameMeasurement).
+			Remedy("Or measure a running server with --target URL, or give its forward passes with --pass-log FILE.")
 	case f.requests, len(f.logs) == 0 && slices.ContainsFunc(args, holdsRequests):
 		return f.runCorrection(cmd, args)
+	}
+
+	// A misspelt name says nothing of the kind of fit.
+	for _, path := range args {
+		if _, err := os.Stat(path); err != nil && len(f.logs) == 0 {
+			return usererr.Of(err).Remedy(nameMeasurement)
+		}
 	}
 	if err := f.correction.refuseOwn(cmd); err != nil {
 		return err
@@ -138,11 +153,15 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 // run fits a model to pass logs.
 func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 	if f.config != "" && len(runs) == 0 {
-		return fmt.Errorf("--config: %q: want a RUN that it describes", f.config)
+		return usererr.Needs("--config "+f.config, "the run that it describes").Remedy("Name the run's folder, or remove --config.")
 	}
-	if s := f.settings; (s.GPU == "") != (s.ModelName == "") {
-		return errors.New("--gpu, --model: want both, or neither")
+	switch s := f.settings; {
+	case s.GPU != "" && s.ModelName == "":
+		return usererr.Needs("--gpu", "--model").Remedy("Add the measured model, such as --model llama-3.1-8b, or remove --gpu.")
+	case s.GPU == "" && s.ModelName != "":
+		return usererr.Needs("--model", "--gpu").Remedy("Add the measured GPU, such as --gpu h100, or remove --model.")
 	}
+
 	paths := f.logs
 	for _, run := range runs {
 		if info, err := os.Stat(run); err == nil && info.IsDir() {
@@ -150,12 +169,15 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 			if f.logs != nil && !exists(run) {
 				continue // a replay, whose passes the server logged
 			}
+			if _, err := os.Stat(run); errors.Is(err, os.ErrNotExist) {
+				return usererr.New("the folder %s has no passes.jsonl with the times of forward passes", filepath.Dir(run)).
+					Remedy("Add --requests to fit the times of its requests, or give a server's forward passes with --pass-log FILE.").
+					Remedy("To get that file from a simulation, run it with --set output.passes=true.")
+			}
 		}
 		paths = append(paths, run)
 	}
-	if len(paths) == 0 {
-		return fmt.Errorf("want the folder of a run with passes.jsonl, or --pass-log FILE")
-	}
+
 	log, digest, err := readLogs(paths)
 	if err != nil {
 		return err

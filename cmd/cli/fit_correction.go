@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -55,7 +56,8 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 // refuseOwn returns an error if a flag is given that only a correction takes.
 func (f *correctionFlags) refuseOwn(cmd *cobra.Command) error {
 	if i := slices.IndexFunc(f.own, cmd.Flags().Changed); i >= 0 {
-		return fmt.Errorf("--%s: want it only with --requests: --config describes the servers of a --pass-log", f.own[i])
+		return usererr.New("--%s applies only to a fit of requests, but this is a fit of forward passes", f.own[i]).OfFlag("--" + f.own[i]).
+			Remedy("Add --requests, or describe the servers with --config FILE instead.")
 	}
 	return nil
 }
@@ -113,7 +115,7 @@ func (f *fitFlags) conclude(cmd *cobra.Command, o *fitting.Outcome, tables ...pa
 		err = printJSON(w, o.Card)
 	}
 	if o.Refusal != nil && f.out != "" {
-		return errors.Join(o.Refusal, fmt.Errorf("%s was not written", f.out))
+		return errors.Join(o.Refusal, usererr.New("%s was not written", f.out))
 	}
 	return cmp.Or(o.Refusal, fail(err))
 }

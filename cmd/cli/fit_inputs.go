@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -51,8 +52,9 @@ func refuseURL(path string) error {
 	if !traffic.IsURL(path) {
 		return nil
 	}
-	return fmt.Errorf("%s: want a run, a log or a benchmark's result: only the traffic is read from a Prometheus, for simulate, sweep and recommend; "+
-		"for a server's speed, give its log, or measure it with reprise fit --target URL", traffic.Public(path))
+	return usererr.New("%s is a URL, but a server's speed is read from a run, a log or a benchmark's result", traffic.Public(path)).
+		Remedy("Give the server's log, or measure it with reprise fit --target URL.").
+		Remedy("To read the traffic from a Prometheus, give its URL to simulate, sweep or recommend.")
 }
 
 // measurements returns the files and runs that the arguments of fit --requests stand for. A folder of
@@ -63,11 +65,12 @@ func measurements(args []string) (paths []string, err error) {
 			return nil, err
 		}
 		if _, err := os.Stat(path); err != nil && path != "-" {
-			return nil, fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
+			return nil, usererr.Of(err).Remedy(nameMeasurement)
 		}
 		found, err := runs.Find(path)
 		if err != nil && runs.Sides(path) != nil {
-			return nil, fmt.Errorf("%s: holds two sides, whose servers differ: want one of %s", path, strings.Join(runs.Sides(path), " and "))
+			return nil, usererr.New("the folder %s holds two sides, whose servers differ", path).
+				Remedy("Name either %s.", usererr.Or(runs.Sides(path)))
 		}
 		if err != nil {
 			found = loadtest.RunsIn(path)

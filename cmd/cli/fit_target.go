@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 )
 
@@ -79,25 +79,30 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) error {
 	for _, name := range []string{"pass-log", "requests", "rate", "shared-prefix"} {
 		if cmd.Flags().Changed(name) {
-			return fmt.Errorf("--%s: want no --target, which sends loads of its own", name)
+			return conflictWithTarget("--" + name)
 		}
 	}
 	switch {
 	case len(args) > 0:
-		return fmt.Errorf("%s: want no file with --target, which sends loads of its own", args[0])
+		return conflictWithTarget("the file " + args[0])
 	case !httpguts.ValidHeaderFieldValue(key):
-		return errors.New(keyVariable + ": want a value of one line")
+		return usererr.New("%s has a line break or another control character", keyVariable).Remedy("Set it to the key alone.")
 	case f.out == "" && exists(defaultFitFile):
-		return fmt.Errorf("--out: not given, and %s exists: want that name to replace it, or another", defaultFitFile)
+		return usererr.New("the default output %s already exists", defaultFitFile).OfFlag("--out").
+			Remedy("Add --out %s to replace it, or choose another --out.", defaultFitFile)
 	}
 	f.out = cmp.Or(f.out, defaultFitFile)
 	if info, err := os.Stat(f.out); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("--out: %s: want the name of a file, beside which the runs are kept", f.out)
+		return usererr.Invalid("--out", f.out, "a regular file, beside which the runs are kept")
 	}
 	f.target = dialect.Root(f.target)
 	s := live.Defaults()
 	s.Targets, s.Run = []string{f.target}, "fit"
 	return byFlag(cmd.Flags(), s.Validate())
+}
+
+func conflictWithTarget(subject string) error {
+	return usererr.Conflict(subject, "--target").Because("a measurement sends loads of its own").Remedy("Remove one of them.")
 }
 
 // runKept fits the runs of an earlier measurement again.
@@ -107,7 +112,7 @@ func (f *fitFlags) runKept(cmd *cobra.Command, dir string) error {
 		return err
 	}
 	if pace != (measured.Pace{}) {
-		return fmt.Errorf("--rate, --concurrency: want neither: %s states its loads", dir)
+		return usererr.New("--rate and --concurrency cannot be used with %s, which states its own loads", dir).Remedy("Remove them.")
 	}
 	p, err := target.Open(base, dir)
 	if err != nil {
@@ -131,7 +136,8 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 		remark(cmd.ErrOrStderr(), p.BatchLimit())
 	}
 	if o.Refusal != nil && f.target != "" {
-		o.Refusal = fmt.Errorf("%w. To fit the same runs again, give the folder %s in place of --target and --concurrency", o.Refusal, f.out+runsSuffix)
+		o.Refusal = usererr.Of(o.Refusal).
+			Remedy("To fit the same runs again, give the folder %s in place of --target and --concurrency.", f.out+runsSuffix)
 	}
 	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
 		return err

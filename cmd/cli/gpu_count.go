@@ -11,7 +11,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // takeGPUCount removes the counts from the GPUs of recommend, and makes them its --max-gpus. It returns that
@@ -20,7 +21,8 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) (owned int, er
 	for i, text := range gpus {
 		name, count := deploy.CutCount(text)
 		if i > 0 && count != owned {
-			return 0, invalid.At("--gpu", "%s: want the same count for each GPU, because one limit holds for all; or ask once for each", text)
+			return 0, usererr.New("--gpu must give every GPU the same count, but that of %s differs", text).OfFlag("--gpu").
+				Remedy("Use one count, which is the limit for all, or run the command once for each GPU.")
 		}
 		gpus[i] = name
 		owned = count
@@ -30,7 +32,7 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) (owned int, er
 		*most = cmp.Or(owned, *most)
 		return owned, nil
 	case owned > 0 && *most > owned:
-		return 0, invalid.At("--max-gpus", "%d: want at most the %d GPUs of --gpu", *most, owned)
+		return 0, usererr.Invalid("--max-gpus", *most, fmt.Sprintf("at most the %s of --gpu", human.Plural(owned, "GPU")))
 	}
 	return *most, nil
 }
@@ -62,9 +64,10 @@ func offerCommands(err error, args []string) error {
 		}
 		command += " " + servercmd.Quote(arg)
 	}
-	var commands string
+
+	message := usererr.Of(err)
 	for _, flags := range open.Completions() {
-		commands += "\n  " + command + " " + flags
+		message = message.Remedy("  %s %s", command, flags)
 	}
-	return fmt.Errorf("%w:%s", err, commands)
+	return message
 }

@@ -24,7 +24,7 @@ const gcPercent = 200
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRoot()
 	acceptSeconds(root)
-	nameArguments(root)
+	explainArgumentErrors(root)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
@@ -34,8 +34,11 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		result = &watchedWriter{Writer: stdout}
 		root.SetOut(result)
 	}
+
 	err := offerCommands(root.ExecuteContext(context.Background()), args)
+	err = explainUsage(root, args, err)
 	err = suggestSweep(err, args)
+
 	code := report(withSize(err), stderr)
 	if err != nil && result != nil && !result.written {
 		_ = printJSON(stdout, failureOf(err, code)) // standard error has told of it

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/page"
@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/timeline"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/show/studypage"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -37,6 +38,11 @@ type reportFlags struct {
 const benchmarkReport = "benchmark-report"
 
 var reportFormats = []string{"text", "md", benchmarkReport}
+
+// priceValue is a number that may follow a dollar sign.
+type priceValue struct{ pflag.Value }
+
+func (v priceValue) Set(text string) error { return v.Value.Set(strings.TrimPrefix(text, "$")) }
 
 func newReport() *cobra.Command {
 	var f reportFlags
@@ -69,41 +75,61 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	flags.Float64Var(&f.report.GPUs, "gpus", 0, "GPUs of live runs, for the title, the cost and the frontier")
 	flags.Float64Var(&f.report.USDPerGPUHour, "price", 0, "a GPU-hour costs `USD` US dollars (default: the price of each run)")
 	flags.Float64Var(&f.report.USDPerGPUHour, "usd-per-gpu-hour", 0, "the same as --price")
+	for _, name := range []string{"price", "usd-per-gpu-hour"} {
+		flag := flags.Lookup(name)
+		flag.Value = priceValue{flag.Value}
+	}
 	addAttain(cmd, &f.report.Attain, "the requests that must meet a run's SLO")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files; earlier pages and plots are always replaced")
 	complete(cmd, "format", oneOf(reportFormats...))
 	return cmd
 }
 
-func (f *reportFlags) check() (err error) {
+func (f *reportFlags) check(flags *pflag.FlagSet) (err error) {
 	switch {
 	case f.format != "" && !slices.Contains(reportFormats, f.format):
-		return fmt.Errorf("--format: %q: want text, md or %s; --html and --svg write pages and plots", f.format, benchmarkReport)
+		return usererr.Unknown("--format", "format", f.format, reportFormats).
+			Remedy("For a page or a plot, use --html FILE or --svg FILE instead.")
 	case f.out != "" && f.format == "":
-		return errors.New("--out: want --format as well; --html names the file of a page")
+		return usererr.Needs("--out", "--format").Remedy("Add --format text or --format md. For a page, use --html FILE in place of --out.")
 	case f.plot != "" && f.svg == "":
-		return errors.New("--plot: want --svg as well")
+		return usererr.Needs("--plot", "--svg").Remedy("Add the file to write, such as --svg plot.svg.")
 	case f.window != "" && f.timeline == "":
-		return errors.New("--timeline-window: want --timeline as well")
+		return usererr.Needs("--timeline-window", "--timeline").Remedy("Add the file to write, such as --timeline timeline.json.gz.")
 	case !(f.report.GPUs >= 0) || math.IsInf(f.report.GPUs, 0):
-		return fmt.Errorf("--gpus: %v: want a positive number", f.report.GPUs)
+		return usererr.Invalid("--gpus", f.report.GPUs, "a positive number")
 	case !(f.report.USDPerGPUHour >= 0) || math.IsInf(f.report.USDPerGPUHour, 0):
-		return fmt.Errorf("--price, --usd-per-gpu-hour: %v: want a positive number", f.report.USDPerGPUHour)
+		priceFlag := "--price"
+		if flags.Changed("usd-per-gpu-hour") {
+			priceFlag = "--usd-per-gpu-hour"
+		}
+		return usererr.Invalid(priceFlag, f.report.USDPerGPUHour, "a positive number")
 	}
 	f.report.Compare, err = f.options()
 	return err
 }
 
 // exportsOneRun reports whether the flags ask for an export that describes a single run.
-func (f *reportFlags) exportsOneRun() bool {
-	return f.timeline != "" || f.parquet != "" || f.format == benchmarkReport
+func (f *reportFlags) exportsOneRun() bool { return f.exportFlag() != "" }
+
+// exportFlag returns the first flag that asks for such an export, or "".
+func (f *reportFlags) exportFlag() string {
+	switch {
+	case f.timeline != "":
+		return "--timeline"
+	case f.parquet != "":
+		return "--parquet"
+	case f.format == benchmarkReport:
+		return "--format " + benchmarkReport
+	}
+	return ""
 }
 
 func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	writing, stop := whilePreparing(cmd.Context())
 	defer stop()
 	paths, err := groupsOf(cmd, args)
-	err = cmp.Or(err, f.check())
+	err = cmp.Or(err, f.check(cmd.Flags()))
 	if err != nil || paths == nil {
 		return err
 	}
@@ -157,10 +183,17 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (rep presentable
 		switch s, err := studypage.OpenStudy(path); {
 		case err != nil:
 			return nil, nil, err
-		case s != nil && (len(all) > 1 || f.exportsOneRun()):
-			return nil, nil, fmt.Errorf("%s: holds many trials: want it alone, and as a page, plots or tables; %s", path, study.HowToRun(path))
+		case s != nil && len(all) > 1:
+			return nil, nil, usererr.New("%s holds many trials, so it cannot be shown beside other runs", path).
+				Remedy("Name it alone.").
+				Remedy("%s", study.HowToRun(path))
+		case s != nil && f.exportsOneRun():
+			return nil, nil, usererr.New("%s exports a single run, but %s holds many trials", f.exportFlag(), path).
+				Remedy("Use --html, --svg or --format text instead.").
+				Remedy("%s", study.HowToRun(path))
 		case s != nil && f.report.Attain > 0:
-			return nil, nil, fmt.Errorf("--attain: %s was judged when it ran: want the share on that command, which reuses its trials", path)
+			return nil, nil, usererr.Conflict("--attain", path).Because("its trials were judged when they ran").
+				Remedy("Repeat the command that wrote it with this --attain; it reuses the trials.")
 		case s != nil:
 			if plots := s.Plots(); f.plot == "" && plots != nil && strings.EqualFold(filepath.Ext(f.svg), ".svg") {
 				f.plot = plots[0].Key
@@ -193,10 +226,11 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 		}
 	}
 	if keys == nil {
-		return errors.New("--svg: there is nothing to plot: want a sweep with --slo, or with a load as its last axis")
+		return usererr.New("--svg has nothing to plot").OfFlag("--svg").
+			Remedy("Repeat the sweep with --slo, or with a load as its last --vary.")
 	}
 	if f.plot != "" && !slices.Contains(keys, f.plot) {
-		return fmt.Errorf("--plot: %q: want a plot that these runs have: %s", f.plot, strings.Join(keys, ", "))
+		return usererr.New("--plot: these runs have no plot %q", f.plot).OfFlag("--plot").Remedy("Use %s.", usererr.Or(keys))
 	}
 	return err
 }
@@ -204,14 +238,16 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 // addExports adds the files that describe a single run.
 func (f *reportFlags) addExports(files *page.Files, all []*runs.Run) error {
 	if len(all) > 1 && f.exportsOneRun() {
-		return fmt.Errorf("%d runs: want one for --timeline, --parquet and --format %s, such as %s", len(all), benchmarkReport, all[0].Dir)
+		return usererr.New("%s exports a single run, but %d were given", f.exportFlag(), len(all)).
+			Remedy("Name one of them, such as %s.", all[0].Dir)
 	}
 	if all[0].IsSummary() && (f.timeline != "" || f.parquet != "") {
-		return fmt.Errorf("--timeline, --parquet: %s lacks the start of each request: want a detailed result", all[0].Name)
+		return usererr.New("%s needs the start of each request, which %s lacks", f.exportFlag(), all[0].Name).
+			Remedy("Name a detailed result, such as that of vllm bench serve --save-detailed.")
 	}
 	window, err := timeline.ParseWindow(f.window)
 	if err != nil {
-		return fmt.Errorf("--timeline-window: %w", err)
+		return blameFlag("--timeline-window", err)
 	}
 	err = files.Add(f.timeline, func(w io.Writer) error { return reports.WriteTimeline(w, all[0], window) })
 	if f.parquet == "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // reportedCalls is the size of a run up to which its page tries changes, each of which costs a simulation.
@@ -22,7 +23,7 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, page presentable) {
 	run := rep.Missed()
 	d, err := diagnoseRun(cmd.Context(), cmd, run.Dir, diagnose.Options{Attain: f.report.Attain, MostCalls: reportedCalls}, false)
 	if err != nil {
-		remark(cmd.ErrOrStderr(), "the page does not say why the SLO was missed: "+err.Error())
+		remark(cmd.ErrOrStderr(), "the page does not say why the SLO was missed: "+usererr.Of(err).OneLine())
 		return
 	}
 	if d.Cause == nil {

@@ -1,6 +1,8 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+)
 
 // referenceGroup heads the commands that describe Reprise itself.
 const referenceGroup = "Reference"
@@ -20,6 +22,10 @@ always give the same simulation.`,
 		SilenceErrors: true,
 	}
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkExclusiveFlags(cmd.Flags()); err != nil {
+			return err
+		}
+
 		inheritFromArguments(cmd, args)
 		followPrometheus(cmd)
 		if _, _, err := parseMax(cmd); err != nil {

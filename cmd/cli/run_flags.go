@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -80,10 +80,10 @@ func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.So
 		return sources, err
 	}
 	if f.out == "" && cmd.Flags().Changed("out") {
-		return sources, invalid.At("--out", "\"\": want a folder")
+		return sources, usererr.Invalid("--out", "", "the name of a folder")
 	}
 	if f.unroutable == "" && cmd.Flags().Changed("on-unroutable") {
-		return sources, invalid.At("--on-unroutable", "\"\": want refuse or reject")
+		return sources, usererr.Invalid("--on-unroutable", "", "refuse or reject")
 	}
 	if cmd.Flags().Changed("input") && len(sources.Trace) == 0 { // it replaces the trace of a configuration
 		sources.Short = append(sources.Short, config.Short{Flag: "--input", Set: "trace.path=[]"})

@@ -1,12 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // longDurations are the flags for which a bare number can only mean seconds. For the
@@ -20,13 +21,28 @@ type bareDuration struct {
 }
 
 func (d bareDuration) Set(text string) error {
-	if n, err := strconv.ParseFloat(text, 64); err == nil && n != 0 {
-		if !d.seconds {
-			return fmt.Errorf("want a unit, such as %sms or %[1]ss", text)
-		}
-		text += "s"
+	duration, err := parseDuration(text, d.seconds)
+	if err != nil {
+		return err
 	}
-	return d.Value.Set(text)
+	return d.Value.Set(duration.String())
+}
+
+// parseDuration reads the time that a flag was given.
+func parseDuration(text string, numberMeansSeconds bool) (time.Duration, error) {
+	_, numberErr := strconv.ParseFloat(text, 64)
+	seconds, secondsErr := time.ParseDuration(text + "s")
+	isBareNumber := numberErr == nil && secondsErr == nil
+
+	switch duration, err := time.ParseDuration(text); {
+	case err == nil:
+		return duration, nil
+	case !isBareNumber:
+		return 0, usererr.Invalid(usererr.This, text, "a time such as 500ms, 30s, 10m or 2h")
+	case !numberMeansSeconds:
+		return 0, usererr.New("%s needs a unit after %s", usererr.This, text).Remedy("Write %ss or %sms, for example.", text, text)
+	}
+	return seconds, nil
 }
 
 // acceptSeconds wraps the duration flags of cmd and its subcommands.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // readServerCommand replaces --server-command - by standard input, which other users cannot see as they can arguments.
@@ -20,17 +20,20 @@ func readServerCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if readsStandardInput(cmd.Flags(), args) {
-		return invalid.At("--"+name, "-: another file is standard input too: want it for only one of them")
+		return usererr.Conflict("--server-command -", "another input named -").Because("standard input can be read only once").
+			Remedy("Give the other input as a file.")
 	}
 	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), mostBytes+1))
 	line := strings.TrimSpace(string(textfile.Clean(text)))
 	switch {
 	case err != nil:
-		return invalid.At("--"+name, "-: %w", err)
+		return usererr.New("--server-command cannot read standard input: %w", err).OfFlag("--" + name)
 	case len(text) > mostBytes:
-		return invalid.At("--"+name, "-: standard input has over 1 MiB: want a server's command")
+		return usererr.New("--server-command got over 1 MiB on standard input, which is too long for a command").OfFlag("--" + name).
+			Remedy("Pass only the server's command.")
 	case line == "":
-		return invalid.At("--"+name, "-: standard input is empty: want a server's command")
+		return usererr.New("--server-command - reads standard input, which is empty").OfFlag("--" + name).
+			Remedy("Pipe the server's command in, or give it in quotes: --server-command 'vllm serve MODEL'")
 	}
 	return flag.Value.Set(strings.ReplaceAll(line, "\r\n", "\n"))
 }

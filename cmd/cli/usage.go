@@ -1,24 +1,111 @@
 package cli
 
 import (
-	"fmt"
+	"cmp"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// nameArguments adds the usage line to cobra's errors about the number of arguments.
-func nameArguments(cmd *cobra.Command) {
+// commandName returns a command's path without the program, such as "trace info".
+func commandName(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+// explainArgumentErrors replaces cobra's errors about the number of arguments, in cmd and its subcommands.
+func explainArgumentErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			err := check(cmd, args)
-			if err != nil && strings.Contains(err.Error(), " arg(s)") {
-				return fmt.Errorf("%w: want %s", err, cmd.UseLine())
+			if err == nil || errors.As(err, new(*usererr.Error)) {
+				return err
 			}
-			return err
+
+			// Cobra's errors have no type, so the check itself must tell whether fewer arguments would do.
+			for numAccepted := len(args) - 1; numAccepted >= 0; numAccepted-- {
+				if check(cmd, args[:numAccepted]) == nil {
+					return tooManyArguments(cmd, args, numAccepted)
+				}
+			}
+			return tooFewArguments(cmd).Remedy("Write it as: %s", cmd.UseLine())
 		}
 	}
+
 	for _, sub := range cmd.Commands() {
-		nameArguments(sub)
+		explainArgumentErrors(sub)
 	}
+}
+
+func tooFewArguments(cmd *cobra.Command) *usererr.Error {
+	name := commandName(cmd)
+	return usererr.Needs(name, cmp.Or(commonUses[name].arguments, "more arguments"))
+}
+
+func tooManyArguments(cmd *cobra.Command, args []string, numAccepted int) error {
+	name := commandName(cmd)
+	switch {
+	case numAccepted > 0:
+		return usererr.New("%s takes at most %s, but got %d", name, human.Plural(numAccepted, "argument"), len(args)).
+			Remedy("Write it as: %s", cmd.UseLine())
+	case !cmd.HasSubCommands():
+		return usererr.New("%s takes no arguments, but got %q", name, args[0]).
+			Remedy("Remove it, or put its flag before it. For the flags, run: %s --help", cmd.CommandPath())
+	case cmd.Use != cmd.Name(): // the command also runs by itself
+		return unknownCommand(cmd, args[0]).Remedy("Or write it as: %s", cmd.UseLine())
+	}
+	return unknownCommand(cmd, args[0])
+}
+
+// unknownCommand refuses a word that is no subcommand of parent.
+func unknownCommand(parent *cobra.Command, word string) *usererr.Error {
+	var names, nestedMatches []string
+	for _, sub := range parent.Commands() {
+		if !sub.IsAvailableCommand() {
+			continue
+		}
+		names = append(names, sub.Name())
+		if nested, _, _ := sub.Find([]string{word}); nested != sub {
+			nestedMatches = append(nestedMatches, commandName(nested))
+		}
+	}
+
+	meant := cmp.Or(usererr.Or(nestedMatches), spelling.Meant(strings.ToLower(word), names))
+	return usererr.New("unknown command %q for %q%s", word, parent.CommandPath(), didYouMean(meant)).
+		Remedy("Use %s.", usererr.Or(names))
+}
+
+// didYouMean continues a statement with a guess, if there is one.
+func didYouMean(guess string) string {
+	if guess == "" {
+		return ""
+	}
+	return ". Did you mean " + guess + "?"
+}
+
+// explainUsage rewords the error of an unknown command, and adds an example to that of a command without arguments.
+func explainUsage(root *cobra.Command, args []string, err error) error {
+	if err == nil {
+		return nil
+	}
+
+	cmd, commandArgs, findErr := root.Find(args)
+	if findErr != nil { // the unknown command ends the shortest line that cobra refuses
+		for i, arg := range args {
+			if _, _, findErr := root.Find(args[:i+1]); findErr != nil {
+				return unknownCommand(root, arg)
+			}
+		}
+	}
+
+	hasArguments := slices.ContainsFunc(commandArgs, func(arg string) bool { return arg != "--json" })
+	if use, ok := commonUses[commandName(cmd)]; ok && !hasArguments {
+		return use.addTo(err)
+	}
+	return err
 }

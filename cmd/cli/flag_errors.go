@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"encoding/csv"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// explainFlagError words an error of pflag's parser.
+func explainFlagError(cmd *cobra.Command, err error) error {
+	switch e := err.(type) {
+	case *pflag.NotExistError:
+		// The flag may be that of a misspelt subcommand.
+		if argsErr := cmd.ValidateArgs(cmd.Flags().Args()); argsErr != nil && cmd.HasSubCommands() {
+			return argsErr
+		}
+		return unknownFlag(cmd, e).Remedy("For all flags, run: %s --help", cmd.CommandPath())
+	case *pflag.ValueRequiredError:
+		return missingValue(e.GetFlag())
+	case *pflag.InvalidValueError:
+		return invalidValue(e)
+	case *pflag.InvalidSyntaxError:
+		name, _, _ := strings.Cut(e.GetSpecifiedFlag(), "=") // the value may be a secret
+		return usererr.New("%q is not a valid flag", name).Remedy("Write a flag with two dashes, as --NAME VALUE or --NAME=VALUE.")
+	}
+	return err
+}
+
+// unknownFlag names our counterpart of another tool's flag, or else a flag with a similar name.
+func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
+	dashes := "--"
+	name := e.GetSpecifiedName()
+	if letters := e.GetSpecifiedShortnames(); letters != "" {
+		dashes = "-"
+		name, _, _ = strings.Cut(letters, "=")
+	}
+	typedFlag := dashes + name
+	name = strings.ReplaceAll(name, "_", "-")
+
+	if _, err := strconv.ParseFloat(typedFlag, 64); err == nil {
+		return usererr.New("%s was read as a flag, and no argument of %s can be negative", typedFlag, commandName(cmd))
+	}
+	if remedy := counterpartOf(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
+		return usererr.New("unknown flag %s", typedFlag).Remedy("%s", remedy)
+	}
+
+	var flagNames []string
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			flagNames = append(flagNames, flag.Name)
+		}
+	})
+	meant := spelling.Meant(strings.ToLower(name), flagNames)
+	if meant != "" {
+		meant = "--" + meant
+	}
+	return usererr.New("unknown flag %s%s", typedFlag, didYouMean(meant))
+}
+
+// describeFlag returns a flag as its help shows it.
+func describeFlag(flag *pflag.Flag) string {
+	placeholder, usage := pflag.UnquoteUsage(flag)
+	return strings.TrimSpace("--"+flag.Name+" "+placeholder) + ": " + usage
+}
+
+// missingValue refuses a flag that has no value, or an empty one.
+func missingValue(flag *pflag.Flag) error {
+	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write %s.", describeFlag(flag))
+}
+
+// invalidValue words the error of a flag's Set.
+func invalidValue(e *pflag.InvalidValueError) error {
+	flag := "--" + e.GetFlag().Name
+	switch cause := e.Unwrap().(type) {
+	case *strconv.NumError:
+		return usererr.Invalid(flag, cause.Num, validValuesOf(cause))
+	case *csv.ParseError:
+		return usererr.Invalid(flag, e.GetValue(), "a list with commas and without stray quotes")
+	}
+	return blameFlag(flag, e.Unwrap())
+}
+
+// blameFlag lets [usererr.This] stand for a flag in the error of its value. Other statements get the flag in front.
+func blameFlag(flag string, err error) error {
+	namesFlag := false
+	message := usererr.Of(err).ForSetting(flag).Named(func(key string) usererr.Name {
+		namesFlag = namesFlag || key == flag
+		return usererr.Name{Text: key, Setter: key + " "}
+	})
+	message.Statement() // asks for each name
+	if !namesFlag && message.Flag() != flag {
+		message = message.At(flag)
+	}
+	return message.OfFlag(flag)
+}
+
+// validValuesOf describes what the parser that has failed accepts.
+func validValuesOf(e *strconv.NumError) string {
+	switch {
+	case errors.Is(e, strconv.ErrRange):
+		return "a number closer to 0"
+	case e.Func == "ParseBool":
+		return "true or false"
+	case e.Func == "ParseFloat":
+		return "a number"
+	case e.Func == "ParseUint":
+		return "a whole number of at least 0"
+	}
+	return "a whole number"
+}
+
+// exclusiveAnnotation is where [cobra.Command.MarkFlagsMutuallyExclusive] keeps the groups of a flag.
+const exclusiveAnnotation = "cobra_annotation_mutually_exclusive"
+
+// checkExclusiveFlags refuses two flags that exclude each other, before cobra does so in its own words.
+func checkExclusiveFlags(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(flag *pflag.Flag) {
+		for other := range strings.FieldsSeq(strings.Join(flag.Annotations[exclusiveAnnotation], " ")) {
+			if err == nil && other != flag.Name && flags.Changed(other) {
+				err = usererr.Conflict("--"+flag.Name, "--"+other).Remedy("Remove one of them.")
+			}
+		}
+	})
+	return err
+}
