@@ -25,6 +25,7 @@ var units = map[string]*Unit{
 		Pattern: regexp.MustCompile(amount + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
 	},
 	"cached": {Want: "a share such as 60% or 0.6", Pattern: regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+) ?()(%)$`)},
+	"hour":   {Want: "a price in US dollars, such as 2.50", Pattern: regexp.MustCompile(`^\$([0-9]+\.?[0-9]*|\.[0-9]+)()()$`)},
 	"gib":    {Want: "gibibytes, or a size such as 512GiB or 2TB", bytes: 1 << 30, Pattern: regexp.MustCompile(amount + `(B?)$`)},
 }
 
@@ -51,6 +52,9 @@ func (u *Unit) Parse(text string) (v float64, ok bool) {
 	}
 	if m[3] == "%" {
 		return v / 100, err == nil
+	}
+	if m[2] == "" { // a price has no prefix
+		return v, err == nil
 	}
 	return v * (prefixes[strings.ToUpper(m[2])] / u.bytes), err == nil
 }

@@ -4,6 +4,7 @@ import "testing"
 
 func TestUnitsTellBitsFromBytes(t *testing.T) {
 	const link, memory = "cluster.transfer.gbps", "cluster.cache.l1_gib"
+	const price = "cluster.usd_per_gpu_hour"
 	for _, c := range []struct {
 		key, text string
 		want      float64 // 0: refused
@@ -13,6 +14,7 @@ func TestUnitsTellBitsFromBytes(t *testing.T) {
 		{link, "200gbps", 0}, {link, "25GB", 0}, {link, "-1GB/s", 0}, {link, "GB/s", 0},
 		{memory, "512GiB", 512}, {memory, "2Ti", 2048}, {memory, "512 MiB", 0.5}, {memory, "1GB", 1e9 / (1 << 30)},
 		{memory, "1PiB", 1 << 20}, {memory, "1PB", 1e15 / (1 << 30)}, {memory, "8Gb", 0}, {memory, "1GB/s", 0},
+		{price, "$2.50", 2.5}, {price, "$", 0}, {price, "$-1", 0}, {price, "$2k", 0}, {memory, "$2", 0},
 	} {
 		if got, ok := UnitOf(c.key).Parse(c.text); got != c.want || ok != (c.want > 0) {
 			t.Errorf("%s: %s: %v, %v; want %v", c.key, c.text, got, ok, c.want)
