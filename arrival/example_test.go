@@ -118,6 +118,7 @@ func ExampleNewProcess() {
 	p, _ := arrival.NewProcess(arrival.ProcessSettings{Process: "gamma", Rate: &rate, CV: &cv})
 	printTimes(p)
 	// Output:
-	// smoothness: not set: want a number, or cv instead
+	// the gamma process needs cv or smoothness.
+	//   Add the gaps' coefficient of variation, such as cv=2. Poisson arrivals have 1, and more is burstier.
 	// 0 24.717 49.26 54.263
 }

@@ -105,17 +105,29 @@ func TestProcessErrorsNameTheSetting(t *testing.T) {
 		{ProcessSettings{Process: "poisson", Rate: num(2)}, ""},
 		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2)}, ""},
 		{ProcessSettings{Process: "gamma", Rate: num(2), Smoothness: num(2)}, ""},
-		{ProcessSettings{Process: "bursts"}, "process: bursts: want one of burst, constant, diurnal, gamma, poisson"},
-		{ProcessSettings{Process: "burst", Rate: num(1)}, "rate: set: want nothing: burst does not use it"},
-		{ProcessSettings{Process: "constant"}, "rate: not set: want a value: constant needs it"},
-		{ProcessSettings{Process: "poisson", Rate: num(0)}, "rate: 0: want arrivals per second, from 1e-9 to 1e9"},
-		{ProcessSettings{Process: "poisson", Rate: num(math.Inf(1))}, "rate: +Inf: want a finite number"},
-		{ProcessSettings{Process: "poisson", Rate: num(1), CV: num(1)}, "cv: set: want nothing: poisson does not use it"},
-		{ProcessSettings{Process: "gamma", Rate: num(2)}, "smoothness: not set: want a number, or cv instead"},
-		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2), Smoothness: num(2)}, "cv: 2: want nothing when smoothness (1/cv²) is set"},
-		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(0)}, "cv: 0: want a number from 0.001 to 1000"},
-		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(-2)}, "cv: -2: want a number from 0.001 to 1000"},
-		{ProcessSettings{Process: "gamma", Rate: num(-2), Smoothness: num(-1)}, "rate: -2: want arrivals per second, from 1e-9 to 1e9\nsmoothness: -1: want a number from 1e-6 to 1e6"},
+		{ProcessSettings{Process: "bursts"},
+			"process: unknown process \"bursts\". Did you mean burst?\n  Use burst, constant, diurnal, gamma or poisson."},
+		{ProcessSettings{Process: "burst", Rate: num(1)},
+			"rate does not apply to the burst process.\n" +
+				"  Remove it, or set process to constant, diurnal, gamma or poisson."},
+		{ProcessSettings{Process: "constant"},
+			"the constant process needs rate.\n  Add the mean arrivals per second, such as rate=2."},
+		{ProcessSettings{Process: "poisson", Rate: num(0)},
+			"rate must be a positive number of arrivals per second (1e-9 to 1e9), but is 0."},
+		{ProcessSettings{Process: "poisson", Rate: num(math.Inf(1))}, "rate must be a finite number, but is +Inf."},
+		{ProcessSettings{Process: "poisson", Rate: num(1), CV: num(1)},
+			"cv does not apply to the poisson process.\n  Remove it, or set process to gamma."},
+		{ProcessSettings{Process: "gamma", Rate: num(2)},
+			"the gamma process needs cv or smoothness.\n" +
+				"  Add the gaps' coefficient of variation, such as cv=2. Poisson arrivals have 1, and more is burstier."},
+		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2), Smoothness: num(2)},
+			"cv cannot be used with smoothness, because both set the burstiness (smoothness is 1/cv²).\n" +
+				"  Remove one of them."},
+		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(0)}, "cv must be from 0.001 to 1,000, but is 0."},
+		{ProcessSettings{Process: "gamma", Rate: num(2), CV: num(-2)}, "cv must be from 0.001 to 1,000, but is -2."},
+		{ProcessSettings{Process: "gamma", Rate: num(-2), Smoothness: num(-1)},
+			"rate must be a positive number of arrivals per second (1e-9 to 1e9), but is -2.\n" +
+				"smoothness must be from 0.000001 to 1,000,000, but is -1."},
 	} {
 		p, err := NewProcess(c.s)
 		if got := text(err); got != c.want || (p == nil) != (err != nil) {

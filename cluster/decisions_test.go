@@ -30,7 +30,7 @@ func TestAPlacementMustChooseAReadyTargetForItsRequest(t *testing.T) {
 		want   string
 	}{
 		{routing.Choice{Target: 3}, 1, ""},
-		{routing.Choice{Target: 3}, 2, "asks for data-parallel rank 2 of 2"},
+		{routing.Choice{Target: 3}, 2, "asks for data-parallel rank 2, but the highest rank is 1"},
 		{routing.Choice{Target: -1}, -1, "bucket 0 chose target -1 of 6"},
 		{routing.Choice{Target: 4}, -1, "chose target 4 of 6"}, // its instance is starting
 		{routing.Choice{Target: 6}, -1, "chose target 6 of 6"},
@@ -134,7 +134,7 @@ func TestAPolicyTicksUntilItAsksForNoLaterTime(t *testing.T) {
 		want   string // the first tick, the error at it, and the next
 	}{
 		{ticking{0, 5}, "0 <nil> 5"}, {ticking{3, 0}, "3 <nil> +Inf"}, {ticking{-1, 5}, "+Inf <nil> +Inf"},
-		{ticking{3, math.Inf(1)}, "next tick: +Inf"}, {ticking{3, math.NaN()}, "next tick: NaN"},
+		{ticking{3, math.Inf(1)}, "next tick must be a finite time, but is +Inf"}, {ticking{3, math.NaN()}, "next tick must be a finite time, but is NaN"},
 	} {
 		f, err := cluster.NewFleet(newRig(1).build(t).service, cluster.FleetSetup{
 			Pools: make([]cluster.FleetPool, 1), Scalers: []cluster.Scaler{{Policy: c.policy, Pools: []int{0}}},

@@ -171,7 +171,7 @@ func TestAListenerGetsTheTokensFromBeforeACrash(t *testing.T) {
 	m.send(0, "32/9")
 	m.at(115, func() {
 		expect.NoError(t, m.fleet.Fail(crash, 115))
-		expect.Says(t, "a second fault", m.fleet.Fail(crash, 115), "its crash is not over")
+		expect.Says(t, "a second fault", m.fleet.Fail(crash, 115), "its crash fault is not over")
 		expect.Says(t, "an unknown pool", m.fleet.Fail(fault(fleet.Crash, 0, 0, 1, inPool("x")), 115), "pool")
 	})
 	m.until(315)
@@ -188,8 +188,8 @@ func TestAPoolIsScaledByCallWithinItsLimits(t *testing.T) {
 	r.startupMs = 5
 	m := r.manual(t)
 	m.at(10, func() {
-		expect.Says(t, "below 0", m.fleet.Scale("", "", -1, 10), "target: -1")
-		expect.Says(t, "too many", m.fleet.Scale("", "", fleet.MaxTarget+1, 10), "want a number of instances")
+		expect.Says(t, "below 0", m.fleet.Scale("", "", -1, 10), "instances, but is -1")
+		expect.Says(t, "too many", m.fleet.Scale("", "", fleet.MaxTarget+1, 10), "must be from 0 to 10,000 instances")
 		expect.Says(t, "no such bucket", m.fleet.Scale("x", "", 1, 10), "bucket")
 		expect.NoError(t, m.fleet.Scale("", "", 2, 10))
 	})

@@ -65,15 +65,15 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 		{"l1_blocks", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks = int(v) }) }, []float64{0, math.MaxInt32}, []float64{-1, 1 << 31}},
 		{"l1_gib", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB = v }) }, []float64{0, huge}, []float64{-1, inf}},
 		{"l1_ratio", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Ratio = v }) }, []float64{0, huge}, []float64{-1, inf}},
-		{"one size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks, s.L1GiB = 1, v }) }, []float64{0}, []float64{1}},
-		{"one size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB, s.L1Ratio = 1, v }) }, []float64{0}, []float64{1}},
+		{"both set the size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks, s.L1GiB = 1, v }) }, []float64{0}, []float64{1}},
+		{"both set the size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB, s.L1Ratio = 1, v }) }, []float64{0}, []float64{1}},
 		{"l1_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GBps = setting.Rate(v) }) }, []float64{0, inf}, []float64{-1}},
 		{"l1_store_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.L1StoreGBps = setting.Rate(v) }) }, []float64{0, tiny}, []float64{tiny / 2}},
 		{"remote_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteGBps = setting.Rate(v) }) }, []float64{0}, []float64{-1}},
 		{"remote_latency_us", func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteLatencyUs = v }) }, []float64{0, huge}, []float64{-1, inf}},
 		{"storage.gib", func(v float64) error { return store(StoreSettings{GiB: &v}) }, []float64{0, 1e12}, []float64{-1, 2e12}},
 		{"gib_per_gpu", func(v float64) error { return store(StoreSettings{GiBPerGPU: &v}) }, []float64{0, 1e12}, []float64{-1, 2e12}},
-		{"one size", func(v float64) error { return store(StoreSettings{GiB: one, GiBPerGPU: &v}) }, []float64{0}, []float64{1}},
+		{"both set the size", func(v float64) error { return store(StoreSettings{GiB: one, GiBPerGPU: &v}) }, []float64{0}, []float64{1}},
 		{"shared_by", func(v float64) error { return store(StoreSettings{GiB: one, SharedBy: new(int(v))}) }, []float64{1, 1e6}, []float64{0, 1e6 + 1}},
 		{"gbps", func(v float64) error { return store(StoreSettings{GiB: one, GBps: new(setting.Rate(v))}) }, []float64{tiny}, []float64{0}},
 		{"total_gbps", func(v float64) error { return store(StoreSettings{GiB: one, TotalGBps: new(setting.Rate(v))}) }, []float64{tiny}, []float64{0}},
@@ -93,7 +93,7 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "back", "cheaper" }), "")
 	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "x", "x" }), "l1_write*load_policy")
 	expect.Says(t, "mode", (&TransferSettings{Mode: "x"}).Validate(), "mode")
-	expect.Says(t, "no size", store(StoreSettings{}), "not set")
+	expect.Says(t, "no size", store(StoreSettings{}), "needs a size")
 }
 
 func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
@@ -102,15 +102,15 @@ func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
 	}
 	rest := BucketSettings{Name: "rest", InputLengthMin: 10, Decode: &PoolSettings{}}
 	for want, buckets := range map[string][]BucketSettings{
-		"":                        {rest, bucket("a", 0, 0), bucket("b", 1, 9)},
-		"an empty list":           nil,
-		"share 10..10":            {bucket("a", 0, 10), rest},
-		"buckets[0] has this":     {bucket("a", 0, 1), bucket("a", 2, 3)},
-		"not of . alone":          {bucket("..", 0, 1)},
-		"input_length_min: -1":    {bucket("a", -1, 1)},
-		"input_length_max: -1":    {bucket("a", 0, -1)},
-		"of bucket a, 1":          {bucket("a", 2, 1)},
-		"buckets.0.num_instances": {{Name: "a"}},
+		"":                                 {rest, bucket("a", 0, 0), bucket("b", 1, 9)},
+		"an empty list":                    nil,
+		"at the prompt lengths 10..10":     {bucket("a", 0, 10), rest},
+		"buckets[0] already has that name": {bucket("a", 0, 1), bucket("a", 2, 3)},
+		"not of dots alone":                {bucket("..", 0, 1)},
+		"input_length_min must be from 0 to 2,147,483,647, but is -1":        {bucket("a", -1, 1)},
+		"input_length_max must be from 0 to 2,147,483,646 tokens, but is -1": {bucket("a", 0, -1)},
+		"at most 1, the input_length_max of bucket a":                        {bucket("a", 2, 1)},
+		"buckets.0.num_instances":                                            {{Name: "a"}},
 	} {
 		expect.Says(t, "buckets", CheckBuckets(buckets), want)
 	}

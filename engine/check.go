@@ -76,9 +76,8 @@ func (s *Settings) checkSections(set RuleSet) error {
 			key, value := firstChange(section.value, section.unset)
 			p.Add(invalid.Setting(section.key+"."+key, value, s.appliesOnlyTo(section.backend)))
 		case section.family != "" && section.family != set.family():
-			key, _ := firstChange(section.value, section.unset)
 			ofOtherRules := usererr.New("%s applies only to the %s scheduler rules, but the rules are %s",
-				usererr.Sibling(section.key+"."+key), section.family, set.family()).
+				usererr.This, section.family, set.family()).
 				Remedy("Add %s, or remove the setting.", usererr.Sibling("rules").To(section.family))
 			p.Add(invalid.Setting(section.key, "settings", ofOtherRules))
 		}

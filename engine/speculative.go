@@ -96,7 +96,8 @@ func (s *Speculative) checkRates(p *setting.Problems, field string, rates []floa
 	}
 
 	if len(rates) > s.NumTokens && s.NumTokens >= 1 {
-		tooMany := usererr.New("%s has %d rates, but %s is %d", usererr.This, len(rates), usererr.Sibling("num_speculative_tokens"), s.NumTokens).
+		tooMany := usererr.New("%s has %d rates, but %s is %d",
+			usererr.This, len(rates), usererr.Sibling("num_speculative_tokens"), s.NumTokens).
 			Remedy("Give at most one rate for each draft token.")
 		p.Add(invalid.Setting(field, fmt.Sprintf("%d rates", len(rates)), tooMany))
 	}

@@ -51,7 +51,8 @@ func newPlanner(s Setup) (Policy, error) {
 		problems.Under("planner", err)
 		p.pools = append(p.pools, &plannedPool{settings: &p.Planner, traffic: &p.traffic, floor: p.floors[i], limits: limits})
 	}
-	problems.Check(p.holds(p.floors), "planner.max_gpu_budget", p.limit, fmt.Sprintf("-1 (no limit) or at least %d, the GPUs of the smallest fleet", p.cost(p.floors)))
+	problems.Check(p.holds(p.floors), "planner.max_gpu_budget", p.limit,
+		fmt.Sprintf("-1 (no limit) or at least %d, the GPUs of the smallest fleet", p.cost(p.floors)))
 	return p, problems.Err()
 }
 

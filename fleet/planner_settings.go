@@ -78,7 +78,8 @@ func (s *Planner) validate() error {
 		if s.LoadPredictor == nil {
 			p.Add(missingError("load_predictor", predictors))
 		}
-		p.Check(seconds > 0 && seconds%loadSeconds == 0, key, seconds, fmt.Sprintf("a positive multiple of %d, the value of load_adjustment_interval_seconds", loadSeconds))
+		p.Check(seconds > 0 && seconds%loadSeconds == 0, key, seconds,
+			fmt.Sprintf("a positive multiple of %d, the value of load_adjustment_interval_seconds", loadSeconds))
 		p.Check(seconds != loadSeconds || !s.EnableLoadScaling, key, seconds, "above load_adjustment_interval_seconds while load scaling is on")
 	}
 	return p.Err()

@@ -82,7 +82,8 @@ func readSchedule(s Setup) (Policy, error) {
 		var p setting.Problems
 		checkMs(&p, time, &step.AtMs, 0)
 		p.Check(step.AtMs >= last.AtMs, time, step.AtMs, fmt.Sprintf("at least %s, the time of line %d", plain(last.AtMs), lastLine))
-		p.Check(step.Target >= s.Min && step.Target <= most, target, step.Target, fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, most))
+		p.Check(step.Target >= s.Min && step.Target <= most, target, step.Target,
+			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, most))
 		failRow(r, p.Err())
 		// A repeated target replaces lost instances; a repeated 0 does nothing.
 		if lastLine == 0 || step.Target > 0 || last.Target > 0 {

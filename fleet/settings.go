@@ -88,7 +88,8 @@ func (s Settings) Validate(policy string) error {
 	checkMs(&p, "startup_ms", &s.StartupMs, 0)
 	checkMs(&p, "cooldown_ms", &s.CooldownMs, 0)
 	invalid.CheckFraction(&p, s.Hysteresis >= 0 && s.Hysteresis < 1, "hysteresis", s.Hysteresis, "from 0 to below 1")
-	invalid.CheckFraction(&p, s.TargetUtilization > 0 && s.TargetUtilization <= 1, "target_utilization", s.TargetUtilization, "above 0 and at most 1")
+	invalid.CheckFraction(&p, s.TargetUtilization > 0 && s.TargetUtilization <= 1,
+		"target_utilization", s.TargetUtilization, "above 0 and at most 1")
 	p.Check(s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy", "metric", s.Metric, "auto, occupancy or busy")
 	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12, "waiting_per_instance", s.WaitingPerInstance, "above 0 and at most 1e12")
 	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "above 0 and at most 100")

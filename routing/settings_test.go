@@ -32,14 +32,17 @@ func TestWrongSettingsOfLocalRoutersAreNamed(t *testing.T) {
 			s.LoadAlpha, s.ScoreAlpha, s.ScoreBeta, s.PreciseProbeLatencyUs = 0, 0, 0, 0
 		}, ""},
 		{func(s *routing.Settings) { s.Mode = "cache_afinity" },
-			"mode: cache_afinity: want one of cache_affinity, cache_aware, cache_load, cache_score and 13 more (see: reprise catalog routers)"},
-		{func(s *routing.Settings) { s.LoadAlpha = -0.1 }, "load_alpha: -0.1: want a finite number, at least 0"},
-		{func(s *routing.Settings) { s.ScoreAlpha = math.NaN() }, "score_alpha: NaN: want a finite number, at least 0"},
-		{func(s *routing.Settings) { s.ScoreBeta = math.Inf(1) }, "score_beta: +Inf: want a finite number, at least 0"},
-		{func(s *routing.Settings) { s.PrefixK = 0 }, "prefix_k: 0: want a number of blocks, at least 1"},
-		{func(s *routing.Settings) { s.AffinityFanOut = -1 }, "affinity_fan_out: -1: want a number of instances, or 0"},
-		{func(s *routing.Settings) { s.PreciseProbeLatencyUs = -1 }, "precise_probe_latency_us: -1: want a finite number, at least 0"},
-		{func(s *routing.Settings) { s.PreciseProbeTopK = 0 }, "precise_probe_topk: 0: want a number of instances, at least 1"},
+			"mode: unknown router \"cache_afinity\". Did you mean cache_affinity?\n" +
+				"  Use one of the 17 known names, such as cache_affinity, cache_aware, cache_load or cache_score.\n" +
+				"  To list the routers, run: reprise catalog routers"},
+		{func(s *routing.Settings) { s.LoadAlpha = -0.1 }, "load_alpha must be a finite number of at least 0, but is -0.1."},
+		{func(s *routing.Settings) { s.ScoreAlpha = math.NaN() }, "score_alpha must be a finite number of at least 0, but is NaN."},
+		{func(s *routing.Settings) { s.ScoreBeta = math.Inf(1) }, "score_beta must be a finite number of at least 0, but is +Inf."},
+		{func(s *routing.Settings) { s.PrefixK = 0 }, "prefix_k must be at least 1 block, but is 0."},
+		{func(s *routing.Settings) { s.AffinityFanOut = -1 }, "affinity_fan_out must be at least 0 instances, but is -1."},
+		{func(s *routing.Settings) { s.PreciseProbeLatencyUs = -1 },
+			"precise_probe_latency_us must be a finite number of at least 0, but is -1."},
+		{func(s *routing.Settings) { s.PreciseProbeTopK = 0 }, "precise_probe_topk must be at least 1 instance, but is 0."},
 	} {
 		s := routing.Defaults()
 		c.change(&s)
@@ -57,15 +60,20 @@ func TestWrongSettingsOfGlobalRoutersAreNamed(t *testing.T) {
 		{func(*routing.GlobalSettings) {}, ""},
 		{func(s *routing.GlobalSettings) { s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight = 0, 0, 0 }, ""},
 		{func(s *routing.GlobalSettings) { s.Mode = "strict" },
-			"mode: strict: want one of strict_input_length, spill, bucket_score, least_loaded, round_robin"},
-		{func(s *routing.GlobalSettings) { s.LoadWeight = -1 }, "load_weight: -1: want a finite number, at least 0"},
-		{func(s *routing.GlobalSettings) { s.CacheWeight = math.Inf(1) }, "cache_weight: +Inf: want a finite number, at least 0"},
-		{func(s *routing.GlobalSettings) { s.LengthPenaltyWeight = math.NaN() }, "length_penalty_weight: NaN: want a finite number, at least 0"},
+			"mode: unknown router \"strict\". Did you mean strict_input_length?\n" +
+				"  Use bucket_score, least_loaded, round_robin, spill or strict_input_length.\n" +
+				"  To list the routers, run: reprise catalog routers"},
+		{func(s *routing.GlobalSettings) { s.LoadWeight = -1 }, "load_weight must be a finite number of at least 0, but is -1."},
+		{func(s *routing.GlobalSettings) { s.CacheWeight = math.Inf(1) }, "cache_weight must be a finite number of at least 0, but is +Inf."},
+		{func(s *routing.GlobalSettings) { s.LengthPenaltyWeight = math.NaN() },
+			"length_penalty_weight must be a finite number of at least 0, but is NaN."},
 		{func(s *routing.GlobalSettings) {
 			s.Mode, s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight = "bucket_score", 0, 0, 0
-		}, "length_penalty_weight: 0: want a number above 0 here, in load_weight or in cache_weight: bucket_score needs one of them"},
-		{func(s *routing.GlobalSettings) { s.SpillLoad = -1 }, "spill_load: -1: want a finite number, at least 0"},
-		{func(s *routing.GlobalSettings) { s.ViewDelayMs = -1 }, "view_delay_ms: -1: want a finite number, at least 0"},
+		},
+			"the router bucket_score needs a weight above 0, but all three are 0.\n" +
+				"  Raise length_penalty_weight, load_weight or cache_weight."},
+		{func(s *routing.GlobalSettings) { s.SpillLoad = -1 }, "spill_load must be a finite number of at least 0, but is -1."},
+		{func(s *routing.GlobalSettings) { s.ViewDelayMs = -1 }, "view_delay_ms must be a finite number of at least 0, but is -1."},
 	} {
 		s := routing.GlobalDefaults()
 		c.change(&s)
@@ -77,15 +85,15 @@ func TestWrongSettingsOfGlobalRoutersAreNamed(t *testing.T) {
 
 // A length-only trace allows only the modes that need no prompt content.
 func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
-	const withoutContent = "want a mode that does not need the content of prompts, which this run lacks: " +
-		"one of least_loaded, least_tokens, power_of_two, random, round_robin, session_affinity, vllm_dp"
+	const withoutContent = " needs the content of prompts, which this run lacks.\n"
+	const remedy = "  Use least_loaded, least_tokens, power_of_two, random, round_robin, session_affinity or vllm_dp."
 	for _, p := range routing.Policies() {
 		s := routing.Defaults()
 		s.Mode = p.Mode
 		_, got := errorFields(s.Without(routing.Content))
 		want := ""
-		if !strings.Contains(withoutContent+",", " "+p.Mode+",") {
-			want = "mode: " + p.Mode + ": " + withoutContent
+		if !strings.Contains(remedy, " "+p.Mode) {
+			want = "mode " + p.Mode + withoutContent + remedy
 		}
 		if got != want {
 			t.Errorf("%s on lengths: %q, want %q", p.Mode, got, want)
@@ -98,8 +106,8 @@ func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
 	g := routing.GlobalDefaults()
 	g.Mode = "bucket_score"
 	_, got := errorFields(g.Without(routing.Content))
-	if want := "mode: bucket_score: want a mode that does not need the content of prompts, which this run lacks: " +
-		"one of least_loaded, round_robin, spill, strict_input_length; or a cache_weight of 0"; got != want {
+	if want := "mode bucket_score" + withoutContent +
+		"  Use least_loaded, round_robin, spill or strict_input_length.\n  To keep this router, add cache_weight=0."; got != want {
 		t.Errorf("bucket_score on lengths: %q, want %q", got, want)
 	}
 	g.CacheWeight = 0

@@ -100,7 +100,7 @@ func TestScalingVectors(t *testing.T) {
 			policy := watched{s.policy(0), func(_ *fleet.Snapshot, nextMs *float64) { *nextMs = ms }}
 			s.policy = func(int) fleet.Policy { return policy }
 			_, err := s.try(t, way{})
-			prints(t, fmt.Sprintf("at 5 ms: scaling policy test: next tick: %v: want a finite time", ms), err)
+			prints(t, fmt.Sprintf("at 5 ms: scaling policy test: the next tick must be a finite time, but is %v.", ms), err)
 		}
 	})
 	t.Run("a window has the output that the context allowed", func(t *testing.T) {

@@ -59,8 +59,12 @@ func refuseUntimed(t trace.Trace) error {
 				usererr.Key("arrival.rate").To(2), usererr.Key("arrival.concurrency").To(8), usererr.Key("arrival.process").To("burst")).
 			Remedy("If each row stands for many requests, leave out the file, and give %s, %s and %s.",
 				usererr.Key("trace.input"), usererr.Key("trace.output"), usererr.Key("arrival.rate"))
-		for _, note := range r.Notes {
-			untimed = untimed.Remedy("Note: %s", note)
+		for _, note := range r.AllNotes() {
+			if note.Advice.Text == "" {
+				untimed = untimed.Remedy("Note: %s", note.Text)
+			} else {
+				untimed = untimed.Advise(note.Advice.Key, "Note: %s", note.Text)
+			}
 		}
 		return invalid.Setting("arrival.mode", ModeTrace, untimed)
 	})

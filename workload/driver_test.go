@@ -61,7 +61,7 @@ func TestTasksHaveToComeInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Release(5, nil)
-	const want = `trace: task "b": release: got 4 ms, expected a finite time, at least 5 ms: tasks come in order of time`
+	const want = `trace: tasks must come in order of time, but task "b" is released at 4 ms and not at a finite time from 5 ms on.`
 	if d.Err() == nil || d.Err().Error() != want {
 		t.Fatalf("error %v, expected %s", d.Err(), want)
 	}

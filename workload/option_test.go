@@ -182,8 +182,8 @@ func sequence(n int) (s []int32) {
 
 // cycleIn extracts the node ids from a cycle error.
 func cycleIn(refusal string) []string {
-	_, text, _ := strings.Cut(refusal, "got ")
-	text, _, _ = strings.Cut(text, ", expected")
+	_, text, _ := strings.Cut(refusal, "dependency cycle: ")
+	text, _, _ = strings.Cut(text, ".\n")
 	return strings.Split(text, " waits for ")
 }
 

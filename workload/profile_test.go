@@ -46,14 +46,14 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 		want   string // "": accepted
 	}{
 		"most slots":            {report: single, slots: 1_000_000},
-		"too many slots":        {report: single, slots: 1_000_001, want: "arrival.concurrency: 1000001: want at most 1000000 in a run of fixed duration"},
+		"too many slots":        {report: single, slots: 1_000_001, want: "arrival.concurrency asks for 1,000,001 clients, but only 1,000,000 fit"},
 		"most calls":            {report: agents, slots: 20_000},
-		"too many calls":        {report: agents, slots: 20_001, want: "want at most 20000 "},
+		"too many calls":        {report: agents, slots: 20_001, want: "only 20,000 fit"},
 		"the trace has as many": {report: &trace.Report{Tasks: 3e6, Calls: 3e6}, slots: 3e6},
 		"no profile":            {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Profile = nil }},
 		"few calls":             {report: single, slots: 1e9, limits: few},
-		"few after a snapshot":  {single, 1e9, few, func(s *workload.Settings) { s.SnapshotSeed = new(int64) }, "at most 1000000 "},
-		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "at most 1000000 "},
+		"few after a snapshot":  {single, 1e9, few, func(s *workload.Settings) { s.SnapshotSeed = new(int64) }, "only 1,000,000 fit"},
+		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "only 1,000,000 fit"},
 		"alias":                 {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Concurrency, s.MaxInFlight = nil, s.Concurrency }, want: "arrival.max_in_flight"},
 	} {
 		s := profiled(inSlots(c.slots), 1)

@@ -151,6 +151,7 @@ func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits)
 	}
 
 	tooLarge := usererr.Invalid(usererr.This, factor, "at most "+human.Count(math.Floor(most))+" for this trace").
-		Remedy("Lower it, or use a shorter trace. A fleet that falls behind holds every copy in memory, and the limit is %g GB.", maxCopyBytes/1e9)
+		Remedy("Lower it, or use a shorter trace. A fleet that falls behind holds every copy in memory, and the limit is %g GB.",
+			maxCopyBytes/1e9)
 	return invalid.Setting("arrival.scale", factor, tooLarge)
 }

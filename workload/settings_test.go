@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/workload"
@@ -37,10 +38,10 @@ func TestLimitsAreNotNegative(t *testing.T) {
 	}{
 		{0, 0, ""},
 		{7, 1e6, ""},
-		{-1, 1, "requests: -1: want at least 0"},
-		{1, -1, "max_sim_time_ms: -1: want a finite number, at least 0"},
-		{1, math.NaN(), "max_sim_time_ms: NaN: want a finite number, at least 0"},
-		{1, math.Inf(1), "max_sim_time_ms: +Inf: want a finite number, at least 0"},
+		{-1, 1, "requests must be at least 0, but is -1."},
+		{1, -1, "max_sim_time_ms must be a finite time of at least 0 ms, but is -1."},
+		{1, math.NaN(), "max_sim_time_ms must be a finite time of at least 0 ms, but is NaN."},
+		{1, math.Inf(1), "max_sim_time_ms must be a finite time of at least 0 ms, but is +Inf."},
 	} {
 		got := ""
 		if err := (workload.Limits{Requests: &c.requests, MaxSimTimeMs: &c.timeMs}).Validate(); err != nil {
@@ -52,5 +53,30 @@ func TestLimitsAreNotNegative(t *testing.T) {
 	}
 	if err := (workload.Limits{}).Validate(); err != nil {
 		t.Errorf("no limits: %v", err)
+	}
+}
+
+func TestAConflictNamesTheSettingsThatWereGiven(t *testing.T) {
+	for want, keys := range map[string]string{
+		"rate cannot be used with users":            `{"users":2,"rate":1}`,
+		"process cannot be used with users":         `{"users":2,"process":"burst"}`,
+		"cv cannot be used with users":              `{"users":2,"cv":2}`,
+		"smoothness cannot be used with users":      `{"users":2,"smoothness":2}`,
+		"speedup cannot be used with users":         `{"users":2,"speedup":2}`,
+		"speedup cannot be used with max_in_flight": `{"max_in_flight":2,"speedup":2}`,
+		"speedup cannot be used with rate":          `{"rate":2,"speedup":2}`,
+		"snapshot_seed needs concurrency":           `{"snapshot_seed":1}`,
+		"snapshot_seed cannot be used with rate":    `{"snapshot_seed":1,"rate":2}`,
+		"profile.grace_s needs profile.duration_s":  `{"profile":{"grace_s":1}}`,
+		"profile.drain_s needs profile.duration_s":  `{"profile":{"drain_s":1}}`,
+	} {
+		s := workload.Defaults()
+		if err := json.Unmarshal([]byte(keys), &s); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := s.Validate(); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", keys, err, want)
+		}
 	}
 }

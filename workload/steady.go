@@ -106,8 +106,10 @@ func checkRepeatable(t trace.Trace, users int) error {
 		return nil
 	}
 
-	noSessions := usererr.New("%s needs a trace with sessions or tasks, but this one has single requests, which do not show what one user does", usererr.This).
-		Advise("arrival.scale", "Replace it with --scale 2 for twice the trace's users, or with --concurrency %d for that many requests at a time.", users)
+	noSessions := usererr.New("%s needs a trace with sessions or tasks, but this one has single requests, "+
+		"which do not show what one user does", usererr.This).
+		Advise("arrival.scale", "Replace it with --scale 2 for twice the trace's users, "+
+			"or with --concurrency %d for that many requests at a time.", users)
 	return invalid.Setting("arrival.users", users, noSessions)
 }
 

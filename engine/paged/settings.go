@@ -154,7 +154,8 @@ func checkVLLM035(p *setting.Problems, s *engine.Settings) {
 	p.Check(v.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", v.RetentionInterval, "-1, 0 or a positive number of tokens")
 	if s.Layout.Grouped() && v.RetentionInterval > 0 {
 		unit := kvcache.NewGroups(kvcache.NewPool(0, true), groupRules(s, &rules{})).Unit()
-		p.Check(v.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", v.RetentionInterval, fmt.Sprintf("a multiple of this model's block of %d tokens", unit))
+		p.Check(v.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", v.RetentionInterval,
+			fmt.Sprintf("a multiple of this model's block of %d tokens", unit))
 	}
 	invalid.CheckFraction(p, usage >= 0 && usage <= 1, "vllm.cache_aware_admission_threshold", usage, "from 0 to 1")
 }

@@ -82,7 +82,8 @@ func checkValues(p *setting.Problems, g *engine.SGLang) {
 	invalid.CheckRange(p, "schedule_conservativeness", g.Conservativeness, 0, maxFactor)
 	invalid.CheckRange(p, "shortest_prefill_aging_factor", g.AgingFactor, 0, maxFactor)
 	invalid.CheckFraction(p, g.WindowRatio > 0 && g.WindowRatio <= 1, "swa_full_tokens_ratio", g.WindowRatio, "above 0 and at most 1")
-	p.Check(g.StateRatio > 0 && g.StateRatio <= maxFactor, "mamba_full_memory_ratio", g.StateRatio, "above 0 and at most "+human.Count(maxFactor))
+	p.Check(g.StateRatio > 0 && g.StateRatio <= maxFactor, "mamba_full_memory_ratio", g.StateRatio,
+		"above 0 and at most "+human.Count(maxFactor))
 
 	for _, c := range []struct {
 		key         string
@@ -115,7 +116,8 @@ func checkChunk(p *setting.Problems, s *engine.Settings) {
 		valid := usererr.Words("-1 (off) or a positive multiple of %d, the value of %s", s.BlockSize, usererr.Key("engine.block_size"))
 		p.Add(invalid.Setting(key, n, usererr.Invalid(usererr.This, n, valid)))
 	case s.EnableChunkedPrefill && n/s.DPSize < s.BlockSize:
-		valid := usererr.Words("at least %d, a block for each of the %d ranks of %s", s.DPSize*s.BlockSize, s.DPSize, usererr.Key("engine.dp_size"))
+		valid := usererr.Words("at least %d, a block for each of the %d ranks of %s",
+			s.DPSize*s.BlockSize, s.DPSize, usererr.Key("engine.dp_size"))
 		p.Add(invalid.Setting(key, n, usererr.Invalid(usererr.This, n, valid)))
 	}
 }
@@ -162,7 +164,8 @@ func checkSGLang(p *setting.Problems, s *engine.Settings, v version) {
 func checkAISimulate(p *setting.Problems, s *engine.Settings) {
 	g := &s.SGLang
 	checkUnset(p, s, func(key string) bool { return !slices.Contains(aisimulateKeys, key) })
-	p.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, g.SchedulePolicy), "schedule_policy", g.SchedulePolicy, "fifo or lpm under the aisimulate rules")
+	p.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, g.SchedulePolicy), "schedule_policy", g.SchedulePolicy,
+		"fifo or lpm under the aisimulate rules")
 	p.Check(g.ChunkedPrefillSize != -1, "chunked_prefill_size", -1, "above 0 under the aisimulate rules")
 }
 

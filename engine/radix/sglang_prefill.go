@@ -286,7 +286,8 @@ func (p *sglang) allocatePrefill(b *batch, fx *engine.Effects) {
 		entry := &b.entries[i]
 		if !p.pool.Allocate(&entry.claim, entry.kvLen) {
 			p.crash = fmt.Sprintf("SGLang runs out of memory, because a prefill chunk of %d tokens finds room for %d. "+
-				"Raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or set engine.rules to sglang-1.0.", entry.tokens, p.pool.Free())
+				"Raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or set engine.rules to sglang-1.0.",
+				entry.tokens, p.pool.Free())
 			return
 		}
 		if !entry.partial {
