@@ -31,8 +31,9 @@ func (f columnFlag) Set(text string) error {
 		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").Remedy("For THING, use %s.", usererr.Or(things))
 	}
 	if !slices.Contains(things, thing) {
-		return usererr.Unknown(usererr.This, "kind of column", thing, things).
-			Remedy("Put your log's own name last, as in --column input=usage.in. For all kinds, run: reprise trace info --help")
+		return usererr.Unknown(usererr.This, "kind of column", thing, nil).
+			Remedy("Before the =, use %s.", usererr.Or(things)).
+			Remedy("After it, put the name that your log uses, as in --column input=usage.in.")
 	}
 
 	var given map[string]string

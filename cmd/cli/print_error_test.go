@@ -40,6 +40,7 @@ func TestWrappingLeavesCommandsWhole(t *testing.T) {
 
 func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 	_, missing := os.Open("absent.csv")
+	_, missingFolder := os.Create("absent/new.csv")
 	_, folder := os.ReadFile("testdata")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -51,6 +52,7 @@ func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 
 	for err, want := range map[error]string{
 		fmt.Errorf("--trace: %w", missing): "--trace: absent.csv does not exist.",
+		missingFolder:                      "absent/new.csv cannot be opened, because its folder does not exist.",
 		also(missing, folder):              "absent.csv does not exist.\ntestdata is a folder, but a file is needed.",
 		usererr.Of(busy).Remedy("Wait."):   "the address " + address + " is already in use.\n  Wait.",
 		errors.New(missing.Error()):        missing.Error(),

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -82,6 +83,8 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	switch {
 	case e.Path == "":
 		return usererr.New("the name of a file is empty")
+	case errors.Is(e, fs.ErrNotExist) && !exists(filepath.Dir(filepath.Clean(e.Path))):
+		return statement.Because("its folder does not exist")
 	case errors.Is(e, fs.ErrNotExist) && participle == "opened":
 		return usererr.New("%s does not exist", e.Path)
 	case errors.Is(e, syscall.EISDIR):
