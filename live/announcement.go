@@ -8,15 +8,43 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+// noteKind decides how a note is announced.
+type noteKind int
+
+const (
+	plainNote   noteKind = iota // always announced
+	detailNote                  // announced in full only on request
+	findingNote                 // the text of a finding, which is shown with the findings
+)
+
+// preparationNote is a remark on the preparation of a replay.
+type preparationNote struct {
+	kind    noteKind
+	text    string
+	summary string // replaces a detail in a brief announcement, which leaves the detail out if this is ""
+}
+
+// addNotes adds notes that are always announced.
+func (r *Replay) addNotes(texts ...string) {
+	for _, text := range texts {
+		r.notes = append(r.notes, preparationNote{kind: plainNote, text: text})
+	}
+}
+
 // noteDetails adds notes that a brief announcement replaces with summary, or leaves out if that is "".
-func (r *Replay) noteDetails(summary string, notes ...string) {
-	if r.summaryByNote == nil {
-		r.summaryByNote = map[string]string{}
+func (r *Replay) noteDetails(summary string, texts ...string) {
+	for _, text := range texts {
+		r.notes = append(r.notes, preparationNote{kind: detailNote, text: text, summary: summary})
 	}
-	for _, note := range notes {
-		r.notes = append(r.notes, note)
-		r.summaryByNote[note] = summary
-	}
+}
+
+// noteTrace adds the remarks on a trace. The notes of its reader are details, as they are in a simulation.
+func (r *Replay) noteTrace(report trace.Report) {
+	readerNotes := trace.Report{Notes: report.Notes}
+	report.Notes = nil
+
+	r.addNotes(report.Remarks()...)
+	r.noteDetails("", readerNotes.Remarks()...)
 }
 
 // noteWeakerForcing adds the notes on why the servers force less than the trace allows. Most servers force only lengths,
@@ -25,7 +53,7 @@ func (r *Replay) noteWeakerForcing(notes []string) {
 	if r.modes[0].Level() == force.Lengths {
 		r.noteDetails("only lengths are forced; --tokens exact forces tokens, or says how to", notes...)
 	} else {
-		r.notes = append(r.notes, notes...)
+		r.addNotes(notes...)
 	}
 }
 
@@ -62,17 +90,13 @@ func (sides Sides) Announcement(verbose bool) (lines []string) {
 
 // announcedNotes returns the part of one side in [Sides.Announcement].
 func (r *Replay) announcedNotes(verbose bool) (notes []string) {
-	readerNotes := (&trace.Report{Notes: r.source.Report().Notes}).Remarks() // a simulation also shows them only with -v
-
 	for _, note := range r.notes {
-		isFinding := slices.ContainsFunc(r.findings, func(f metrics.Finding) bool { return f.Text == note })
-		summary, hasSummary := r.summaryByNote[note]
-		isDetail := hasSummary || slices.Contains(readerNotes, note)
-		if isDetail && !verbose {
-			note = summary
-		}
-		if note != "" && !isFinding {
-			notes = append(notes, note)
+		switch {
+		case note.kind == findingNote:
+		case note.kind == plainNote || verbose:
+			notes = append(notes, note.text)
+		case note.summary != "":
+			notes = append(notes, note.summary)
 		}
 	}
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -41,7 +41,7 @@ func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice
 		for _, server := range servers {
 			w := server.Way(m)
 			if !w.Works {
-				return choice{}, &Unable{fmt.Errorf("%s: force %s: %s", server.URL, m.Name(), whyNot(w))}
+				return choice{}, namedModeError(failedMode{server.URL, w})
 			}
 			c.modes = append(c.modes, force.Mix{Mode: w.Mode})
 		}
@@ -57,8 +57,9 @@ func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice
 	case s.Tokens == TokensNone:
 		most = force.Floating
 	case h.Depth < trace.Tokens && s.Tokens == TokensExact:
-		return choice{}, &setting.Error{Field: "tokens", Value: TokensExact,
-			Want: fmt.Sprintf("a trace with token ids, or %s: this one has %s only; --tokenizer makes ids from a recording's text", TokensLength, h.Depth)}
+		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s", usererr.This.To(TokensExact), h.Depth).
+			Remedy("Use %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensLength))
+		return choice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
 	case h.Depth < trace.Tokens:
 		most = force.Lengths
 	}
@@ -80,7 +81,10 @@ func (s *Settings) accepts(l force.Level) bool {
 // checkMode rejects a forcing mode that conflicts with the tokens setting.
 func (s *Settings) checkMode(m force.Mode) error {
 	if !s.accepts(m.Level()) {
-		return &setting.Error{Field: "force", Value: m.Name(), Want: fmt.Sprintf("a mode that matches tokens: %s: this one forces %s", s.Tokens, m.Level())}
+		conflict := usererr.Conflict(usererr.This.To(m.Name()), usererr.Key("tokens").To(s.Tokens)).
+			Because("that mode forces %s", m.Level()).
+			Remedy("Remove one of them.")
+		return invalid.Setting("force", m.Name(), conflict)
 	}
 	return nil
 }
@@ -99,10 +103,10 @@ func (s *Settings) addFallbacks(modes []force.Mix, servers []*probe.Capabilities
 
 // strongest returns the modes of the strongest level, up to most, that works on every server.
 func (s *Settings) strongest(servers []*probe.Capabilities, most force.Level) (choice, error) {
-	var weaker []string // why the stronger levels do not work
+	var failures []failedMode // why the stronger levels do not work
 	for level := most; level >= force.Floating && s.accepts(level); level-- {
 		modes, missing := modesAt(servers, level)
-		weaker = append(weaker, missing...)
+		failures = append(failures, missing...)
 		if modes == nil {
 			continue
 		}
@@ -112,18 +116,21 @@ func (s *Settings) strongest(servers []*probe.Capabilities, most force.Level) (c
 		}
 		s.addFallbacks(c.modes, servers)
 		if level < most {
-			c.notes = append([]string{fmt.Sprintf("forcing %s only; for more:", level)}, weaker...)
+			c.notes = []string{fmt.Sprintf("forcing %s only; for more:", level)}
+			for _, f := range failures {
+				c.notes = append(c.notes, f.note())
+			}
 		}
 		return c, nil
 	}
-	return choice{}, &Unable{fmt.Errorf("no server can be made to repeat %s:\n  %s", most, strings.Join(weaker, "\n  "))}
+	return choice{}, s.noModeError(servers, most, failures)
 }
 
 // modesAt returns a mode of one level for each server: the same for all if possible. If a server has no such mode,
 // modes is nil and missing says why.
-func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mode, missing []string) {
+func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mode, missing []failedMode) {
 	modes = make([]force.Mode, len(servers))
-	why := make([][]string, len(servers))
+	why := make([][]failedMode, len(servers))
 	for _, m := range force.Modes() {
 		if m.Level() != level {
 			continue
@@ -136,7 +143,7 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 				modes[i] = cmp.Or(modes[i], w.Mode)
 				working = append(working, w.Mode)
 			default:
-				why[i] = append(why[i], fmt.Sprintf("%s: %s: %s", c.URL, m.Name(), whyNot(w)))
+				why[i] = append(why[i], failedMode{c.URL, w})
 			}
 		}
 		if len(working) == len(servers) {
@@ -147,12 +154,4 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 		return nil, why[at]
 	}
 	return modes, nil
-}
-
-// whyNot explains why a mode does not work and how to enable it.
-func whyNot(w *probe.Way) string {
-	if w.Advice == "" {
-		return w.Why
-	}
-	return fmt.Sprintf("%s (%s)", w.Why, w.Advice)
 }

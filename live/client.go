@@ -2,13 +2,13 @@ package live
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"runtime"
 	"strings"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -59,10 +59,11 @@ func (r *Replay) checkOpenFiles() error {
 	}
 	need, err := r.tasksAtOnce(calls)
 	if need > room {
-		return fmt.Errorf("open files: this process may have %d, and %d calls run at once: want ulimit -n %d or more", limit, need, need+reservedFiles)
+		return usererr.New("%d calls run at once, but this process may have only %d open files", need, limit).
+			Remedy("Lower the load, or raise the limit first: ulimit -n %d", need+reservedFiles)
 	}
 	if limit < ampleFiles && s.Arrival.Mode != workload.ModeConcurrency {
-		r.notes = append(r.notes, fmt.Sprintf("the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)", limit, room))
+		r.addNotes(fmt.Sprintf("the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)", limit, room))
 	}
 	return err
 }
@@ -92,7 +93,7 @@ func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 // Invalid returns an error if the results reflect the client's limits rather than the server's.
 func (r *Repetition) Invalid() error {
 	if why := r.whyInvalid(); why != "" {
-		return errors.New("the run is invalid: " + why)
+		return usererr.New("the run is invalid: %s", why).Remedy("Lower the load, or give the client more resources.")
 	}
 	return nil
 }
@@ -118,6 +119,7 @@ func (r *Repetition) Outage() error {
 		return nil
 	}
 	a := &r.Summary.Accounting
-	return fmt.Errorf("%d of %s failed: the server does not answer any more (%s); results cover %s",
-		a.Failed, calls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), calls(int(a.Completed)))
+	return usererr.New("%d of %s failed: the server does not answer any more (%s); results cover %s",
+		a.Failed, calls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), calls(int(a.Completed))).
+		Remedy("Look for the cause in the server's log, and replay again once it is back.")
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/live/wire"
@@ -29,20 +30,18 @@ type routeTables struct {
 // force them. Holes in the recording are allowed.
 func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mode, servers []*probe.Capabilities) (*routeTables, error) {
 	if m.Level() < force.Tokens {
-		return nil, &Unable{fmt.Errorf("experts: exact: outputs are forced by %s, which gives %s: want every token", m.Name(), m.Level())}
+		tooWeak := usererr.New("--experts exact needs every token to be forced, but the mode %s forces only %s", m.Name(), m.Level()).
+			Remedy("Use --tokens exact, or remove --experts.")
+		return nil, &Unable{tooWeak}
 	}
 	for _, c := range servers {
-		switch p := c.Package; {
-		case p == nil:
-			return nil, &Unable{fmt.Errorf("%s: experts: exact: want %s in the server; behind a gateway, name it with --worker", c.URL, c.PluginAdvice())}
-		case p.MoE == nil:
-			return nil, &Unable{fmt.Errorf("%s: experts: exact: the model has no experts", c.URL)}
-		case !p.Armed.Experts: // the plug-in is installed, but not set up to force experts
-			return nil, &Unable{fmt.Errorf("%s: experts: exact: want the server started with REPRISE_ROUTES_DIR", c.URL)}
+		if err := checkForcesExperts(c); err != nil {
+			return nil, &Unable{err}
 		}
 	}
 	if err := canWrite(s.RoutesDir); err != nil {
-		return nil, fmt.Errorf("routes-dir: %w", err)
+		return nil, usererr.New("--routes-dir %s cannot be written to: %w", s.RoutesDir, err).
+			Remedy("Name an existing folder that you may write to, and that the server reads as REPRISE_ROUTES_DIR.")
 	}
 	marks := make([]string, len(files))
 	for i, f := range files {
@@ -50,13 +49,30 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 	}
 	file, err := experts.OpenAll(paths, marks)
 	if missing, ok := errors.AsType[*os.PathError](err); ok && errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("experts: exact: the trace has none: want %s", missing.Path)
+		return nil, usererr.New("--experts exact needs the trace's recorded experts, but %s does not exist", missing.Path).
+			Remedy("Put that file of the recording beside the trace, or remove --experts.")
 	}
 	if err != nil {
 		return nil, err
 	}
 	g := &routeTables{file, s.RoutesDir, s.Run}
 	return g, g.checkShape(servers)
+}
+
+// checkForcesExperts refuses a server that cannot force experts.
+func checkForcesExperts(c *probe.Capabilities) error {
+	switch p := c.Package; {
+	case p == nil:
+		return usererr.New("--experts exact needs Reprise's plug-in, but the server at %s reports none", c.URL).
+			Remedy("Install %s. If the server is behind a gateway, name it with --worker URL.", c.PluginAdvice())
+	case p.MoE == nil:
+		return usererr.New("--experts exact needs a mixture-of-experts model, but the model at %s has no experts", c.URL).
+			Remedy("Remove --experts.")
+	case !p.Armed.Experts:
+		return usererr.New("the plug-in of the server at %s is not set up for --experts exact", c.URL).
+			Remedy("Start the server with REPRISE_ROUTES_DIR set to the folder of --routes-dir.")
+	}
+	return nil
 }
 
 // canWrite checks that a folder is writable.
@@ -80,7 +96,9 @@ func (g *routeTables) checkShape(servers []*probe.Capabilities) error {
 	}
 	for _, c := range servers {
 		if m := c.Package.MoE; t.Layers != m.HiddenLayers || t.TopK != m.TopK {
-			return fmt.Errorf("experts: recorded %d in each of %d layers, %s has %d in %d: want a recording of this model", t.TopK, t.Layers, c.URL, m.TopK, m.HiddenLayers)
+			return usererr.New("the recording has %d experts per token in each of %d layers, but the model at %s has %d in %d",
+				t.TopK, t.Layers, c.URL, m.TopK, m.HiddenLayers).
+				Remedy("Use a recording of this model, or remove --experts.")
 		}
 	}
 	return nil
@@ -152,7 +170,7 @@ func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified i
 		return 0, nil
 	}
 	if err != nil {
-		return 0, []force.Difference{{What: "experts", Position: -1, Want: "a table", Got: err.Error()}}
+		return 0, []force.Difference{{What: "experts", Position: -1, Want: "a table", Got: usererr.Of(err).Statement()}}
 	}
 	if got.Rows != want.Rows || got.Layers != want.Layers || got.TopK != want.TopK {
 		shape := func(t *experts.Table) string { return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK}) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -23,7 +24,7 @@ func (r *Replay) find(code, format string, args ...any) {
 	f := metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)}
 	if !r.findings.Has(code) {
 		r.findings.Join(f)
-		r.notes = append(r.notes, f.Text)
+		r.notes = append(r.notes, preparationNote{kind: findingNote, text: f.Text})
 	}
 }
 
@@ -32,7 +33,7 @@ func (r *Replay) find(code, format string, args ...any) {
 func (r *Repetition) examine() {
 	f := &r.Summary.Findings
 	if err := r.Outage(); err != nil {
-		f.Add("server_lost", "%v, so replay again once the server is back.", err)
+		f.Add("server_lost", "%s, so replay again once the server is back.", usererr.Of(err).Statement())
 	}
 	if why := r.whyInvalid(); why != "" {
 		f.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -49,7 +50,8 @@ func Finish(dir string) (*Result, error) {
 		}
 	}
 	if len(result.Repetitions) == 0 {
-		return result, fmt.Errorf("%s: no %s with measurements: want the --out folder of a replay", dir, rundir.JournalFile)
+		return result, usererr.New("%s holds no %s with measurements", dir, rundir.JournalFile).
+			Remedy("Name the --out folder of a replay that was killed.")
 	}
 	return result, nil
 }
@@ -130,7 +132,8 @@ func readHistory(r io.Reader) (h *history, err error) {
 	case err != nil, h.plan == nil && h.damage.Lines == nil:
 		return h, err
 	case h.plan == nil || h.plan.Version != journalVersion || h.plan.Info.Live == nil:
-		return nil, fmt.Errorf("line 1: want the plan of a replay, version %d", journalVersion)
+		return nil, usererr.New("line 1 is not the plan of a replay in version %d of the journal's format", journalVersion).
+			Remedy("Finish the replay with the release of Reprise that ran it, or replay again.")
 	}
 	return h, json.Unmarshal(h.plan.Info.Config, &h.settings)
 }

@@ -2,13 +2,13 @@ package live
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -39,7 +39,8 @@ func newFolders(o *Options, repetitions int) (*folders, error) {
 		return nil, err
 	}
 	if later := rundir.Later(f.dir); o.Resume && later != "" {
-		return nil, fmt.Errorf("--resume: %s holds a later run than %s: want --out %[1]s to continue that one, or remove it", later, f.dir)
+		return nil, usererr.New("--resume cannot continue %s, because %s holds a later run", f.dir, later).
+			Remedy("Continue that run with --out %s, or remove its folder.", later)
 	}
 	// An earlier run that is not resumed stays as it is until this one is finished; see [folders.conclude].
 	if at := rundir.Written(f.dir); !at.IsZero() && (!o.Resume || replacing(f.of(1))) {
@@ -62,7 +63,9 @@ func (f *folders) check(repetitions int, overwrite bool) error {
 			return err
 		}
 		if !overwrite && input.Exists(journalPath(f.of(i))) {
-			return fmt.Errorf("%s: holds an unfinished replay: want reprise replay finish %[1]s, --resume or --overwrite", f.dir)
+			return usererr.New("the folder %s holds an unfinished replay", f.dir).
+				Remedy("Add --resume to run its incomplete repetitions again, or --overwrite to replace it.").
+				Remedy("To recover what it has measured, run: reprise replay finish %s", f.dir)
 		}
 	}
 	entries, err := rundir.Entries(f.dir)
@@ -75,7 +78,8 @@ func (f *folders) check(repetitions int, overwrite bool) error {
 	}
 	for _, e := range entries {
 		if !rundir.IsRepetition(e) && e.Name() != rundir.PredictionFolder {
-			return fmt.Errorf("%s: holds %s: want a new folder, an empty one or a run folder of several repetitions", f.dir, e.Name())
+			return usererr.New("the folder %s holds %s, which is no part of a run of several repetitions", f.dir, e.Name()).
+				Remedy("Choose a new or empty folder for --out.")
 		}
 		if _, err := rundir.Create(filepath.Join(f.dir, e.Name()), overwrite); err != nil {
 			return err
@@ -144,7 +148,8 @@ func (f *folders) conclude(r *Result, finished bool) error {
 		}
 		return nil
 	case !rundir.Written(f.old).Equal(f.oldAt):
-		return fmt.Errorf("%s: another run has written it meanwhile: want a folder for each; this one is in %s", f.old, f.dir)
+		return usererr.New("another run has written to %s meanwhile, so the results of this one are in %s", f.old, f.dir).
+			Remedy("Give each run its own --out.")
 	}
 	if err := rundir.Replace(f.old, f.dir); err != nil {
 		return err

@@ -3,9 +3,9 @@ package live
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/internal/llamacpp"
@@ -37,7 +37,7 @@ func (all forcers) refuse(ctx context.Context, m force.Mode, n *trace.Node, l fo
 		return &force.Refusal{Node: n.ID, Line: n.Line, Reason: metrics.Unsupported, Detail: err.Error()}
 	}
 	if err != nil {
-		return &Unable{fmt.Errorf("line %d: looking up the output's tokens: %w", n.Line, err)}
+		return &Unable{usererr.New("line %d: the server failed to look up the output's tokens: %w", n.Line, err)}
 	}
 	return nil
 }

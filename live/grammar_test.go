@@ -102,7 +102,7 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 	}{
 		{tokens: "auto", vocabularyType: 2, output: []uint32{'a'}, want: "% in the recording"},
 		{tokens: "exact", vocabularyType: 4, output: []uint32{'a'}, want: "neither a BPE nor a SentencePiece"},
-		{tokens: "exact", vocabularyType: 2, output: []uint32{2, 'a'}, grammars: 1, want: "invocation a: unsupported"},
+		{tokens: "exact", vocabularyType: 2, output: []uint32{2, 'a'}, grammars: 1, want: "invocation a (unsupported)"},
 		{tokens: "exact", vocabularyType: 1, output: []uint32{'_', 'a', 2}, grammars: 4, want: "2 faithful, 0 unfaithful, 0 failed of 2\ntokens        6 forced and 4 verified of 6 planned"},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{'_', 'x'}, grammars: 4, want: "output token 1: expected 120, got 121"},
 	} {

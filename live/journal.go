@@ -1,13 +1,13 @@
 package live
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -72,7 +72,8 @@ func newJournal(dir string) (*journal, error) {
 // notRunning returns an error if a replay is writing to dir.
 func notRunning(dir string) error {
 	if linelog.InUse(journalPath(dir)) {
-		return fmt.Errorf("%s: is being written by a running replay", dir)
+		return usererr.New("the folder %s is being written by a running replay", dir).
+			Remedy("Wait until that replay has ended, or use another folder.")
 	}
 	return nil
 }

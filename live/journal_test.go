@@ -143,7 +143,7 @@ func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
 	}
 	contents(t, dir, "repetition-2", rundir.InfoFile)
 	p.Seed = 7
-	if _, err := run(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "seed: 7: want 42") {
+	if _, err := run(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
 		t.Error(err)
 	}
 }

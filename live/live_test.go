@@ -189,12 +189,12 @@ func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 		what, path, tokens, want string
 		server                   livetest.Options
 	}{
-		{"a dense model", path, live.Auto, "http://server: experts: exact: the model has no experts", livetest.Options{Plugin: true}},
-		{"no package", path, live.Auto, "http://server: experts: exact: want the plug-in from integrations/vllm in the server; behind a gateway, name it with --worker", livetest.Options{ScaleOut: true, TraceReplay: true}},
-		{"no folder", path, live.Auto, "http://server: experts: exact: want the server started with REPRISE_ROUTES_DIR", livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8}}},
-		{"lengths only", path, live.TokensLength, "experts: exact: outputs are forced by length, which gives prompts and output lengths: want every token", armed(2)},
-		{"another model", path, live.Auto, "experts: recorded 2 in each of 2 layers, http://server has 2 in 3: want a recording of this model", armed(3)},
-		{"no recording", "nowhere", live.Auto, "experts: exact: the trace has none: want nowhere", armed(2)},
+		{"a dense model", path, live.Auto, "--experts exact needs a mixture-of-experts model, but the model at http://server has no experts.\n  Remove --experts.", livetest.Options{Plugin: true}},
+		{"no package", path, live.Auto, "--experts exact needs Reprise's plug-in, but the server at http://server reports none.\n  Install the plug-in from integrations/vllm. If the server is behind a gateway, name it with --worker URL.", livetest.Options{ScaleOut: true, TraceReplay: true}},
+		{"no folder", path, live.Auto, "the plug-in of the server at http://server is not set up for --experts exact.\n  Start the server with REPRISE_ROUTES_DIR set to the folder of --routes-dir.", livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8}}},
+		{"lengths only", path, live.TokensLength, "--experts exact needs every token to be forced, but the mode length forces only prompts and output lengths.\n  Use --tokens exact, or remove --experts.", armed(2)},
+		{"another model", path, live.Auto, "the recording has 2 experts per token in each of 2 layers, but the model at http://server has 2 in 3.\n  Use a recording of this model, or remove --experts.", armed(3)},
+		{"no recording", "nowhere", live.Auto, "--experts exact needs the trace's recorded experts, but nowhere does not exist.\n  Put that file of the recording beside the trace, or remove --experts.", armed(2)},
 	} {
 		p := live.Defaults()
 		p.Experts, p.RoutesDir, p.Tokens = live.ExpertsExact, t.TempDir(), c.tokens
@@ -297,7 +297,7 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 
 func TestAnUnreportedVocabularySizeIsProbed(t *testing.T) {
 	_, err := prepared(t, livetest.Options{Vocabulary: 303}, live.Defaults(), open(t, "singles.jsonl"))
-	if want := "line 3: invocation s1: outside_vocabulary: token id 303: want less than 303"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "line 3: invocation s1 (outside_vocabulary): token id 303 is outside the server's vocabulary of 303"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/run/policy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/wire"
@@ -186,7 +187,7 @@ func (l *loop) fail(err error, f *activeCall) {
 	}
 	now := l.clock.now()
 	l.end(f, &wire.Answer{SendMs: math.NaN(), WrittenMs: math.NaN(), FirstByteMs: math.NaN(), LastByteMs: now,
-		Failure: &wire.Failure{Kind: metrics.Interrupted, Detail: err.Error()}})
+		Failure: &wire.Failure{Kind: metrics.Interrupted, Detail: wire.Line(usererr.Of(err).Statement())}})
 }
 
 // start starts a released call or tool. A call that cannot be sent as recorded ends at once, as rejected.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/workload"
@@ -65,7 +67,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 		p.Servers = append(p.Servers, liveView{URL: c.URL, About: []string{"worker " + c.Title()}})
 	}
 	if err := r.TokenizerMismatch(); err != nil {
-		p.Astray = []string{err.Error()}
+		p.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // a finding ends the sentence
 	}
 	return p, nil
 }

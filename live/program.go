@@ -2,15 +2,15 @@ package live
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/run/policy"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
@@ -23,25 +23,31 @@ func (r *Replay) checkRouter() error {
 	s, program := &r.settings, r.options.Program
 	if program == nil {
 		var p setting.Problems
-		p.Check(s.Router.Mode != routing.Program, "router", s.Router.Mode, "--policy with the command of a router")
-		if p.Err() == nil {
+		if s.Router.Mode == routing.Program {
+			noProgram := usererr.Needs(usererr.This.To(routing.Program), "a policy program").
+				Remedy("Add its command, such as --policy 'python3 my_router.py'.")
+			p.Add(invalid.Setting("router", s.Router.Mode, noProgram))
+		} else {
 			p.Under("router", s.Router.Without(unobservable))
 		}
 		return p.Err()
 	}
 	switch hidden := program.Lacks(unobservable); {
 	case !program.Plays(policy.Router):
-		return errors.New("--policy: the program is no router: a replay has no buckets and does not scale")
+		return usererr.New("the program of --policy is no router, and a replay has no buckets and does not scale").
+			Remedy("Use a program with the role router, or remove --policy.")
 	case len(hidden) > 0:
-		return fmt.Errorf("--policy: the program needs %s, which a client cannot know: want only events, hold, priority or keys", strings.Join(hidden, " and "))
+		return usererr.New("the program of --policy needs %s, which a client cannot know of a live server", usererr.And(hidden)).
+			Remedy("Declare only the needs events, hold, priority or keys.")
 	case program.Prioritizes() && !s.Priority:
-		return errors.New("--policy: the program gives priorities: want --priority, which asserts that the server schedules by them " +
-			"(vLLM: --scheduling-policy priority; SGLang: --enable-priority-scheduling)")
+		return usererr.New("the program of --policy gives priorities, which are sent only with --priority").
+			Remedy("Add --priority, and let the server schedule by them " +
+				"(vLLM: --scheduling-policy priority; SGLang: --enable-priority-scheduling).")
 	case !s.Stream && program.Needs()&routing.FirstToken != 0:
-		r.notes = append(r.notes, "with --no-stream, the policy program learns of a first token only when the call ends")
+		r.addNotes("with --no-stream, the policy program learns of a first token only when the call ends")
 	}
 	if len(program.Roles) > 1 {
-		r.notes = append(r.notes, "the policy program only routes: a replay has no buckets and does not scale")
+		r.addNotes("the policy program only routes: a replay has no buckets and does not scale")
 	}
 	s.Router.Mode = routing.Program
 	if s.Policy == nil {
@@ -73,7 +79,7 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 	for _, c := range engines {
 		largestFirst, err := r.priorityOrderOf(ctx, c)
 		if err != nil {
-			return fmt.Errorf("--policy: the program gives priorities, but %s %w", c.URL, err)
+			return usererr.New("the program of --policy gives priorities, but %s %w", c.URL, err)
 		}
 		r.largestFirst = append(r.largestFirst, largestFirst)
 	}
@@ -81,7 +87,8 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 		return nil
 	}
 	if slices.Contains(r.largestFirst, !r.largestFirst[0]) {
-		return errors.New("--policy: the program gives priorities, but the workers count them in different directions")
+		return usererr.New("the program of --policy gives priorities, but the workers count them in different directions").
+			Remedy("Start all workers with the same order. With --schedule-low-priority-values-first, SGLang counts as vLLM does.")
 	}
 	r.largestFirst = slices.Repeat(r.largestFirst[:1], len(r.servers))
 	return nil
@@ -90,7 +97,8 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 // priorityOrderOf reads from a server's description whether it serves the largest priority first.
 func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (largestFirst bool, err error) {
 	if c.Dialect.PriorityOrder == nil {
-		return false, errors.New("is not known to schedule by them: want vLLM or SGLang, and --worker if they are behind a gateway")
+		return false, usererr.New("is not known to schedule by them").
+			Remedy("Use vLLM or SGLang. If they are behind a gateway, name each with --worker URL.")
 	}
 	var page gjson.Result
 	for _, path := range c.Dialect.Pages {

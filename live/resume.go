@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -31,11 +32,13 @@ func (r *Replay) resume() error {
 	// New salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
 	f.attempt = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
 	if f.old != "" {
-		r.notes = append(r.notes, "resuming: no repetition is complete; those of the overwritten run are replaced")
+		r.addNotes("resuming: no repetition is complete; those of the overwritten run are replaced")
 		return nil
 	}
 	if beyond := rundir.RepetitionDir(f.dir, r.settings.Repetitions+1); input.Exists(beyond) {
-		return fmt.Errorf("--resume: %s exists: want -n as in the earlier run, or larger", beyond)
+		return usererr.New("--resume cannot continue with -n %d, because the earlier run has more repetitions, such as %s",
+			r.settings.Repetitions, beyond).
+			Remedy("Set -n as in the earlier run, or higher.")
 	}
 	for i := 1; i <= r.settings.Repetitions; i++ {
 		one, err := load(f.of(i))
@@ -49,7 +52,7 @@ func (r *Replay) resume() error {
 			f.kept[i] = one
 		}
 	}
-	r.notes = append(r.notes, fmt.Sprintf("resuming: %d of %s complete", len(f.kept), human.Plural(r.settings.Repetitions, "repetition")))
+	r.addNotes(fmt.Sprintf("resuming: %d of %s complete", len(f.kept), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
 
@@ -106,7 +109,9 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 	slices.Sort(names)
 	for _, name := range names {
 		if was[name] != is[name] {
-			return fmt.Errorf("%s: %s: want %s as in %s", name, cmp.Or(is[name], "not set"), cmp.Or(was[name], "none"), earlier.Dir)
+			return usererr.New("the run in %s had %s = %s, but this one has %s",
+				earlier.Dir, name, cmp.Or(was[name], "none"), cmp.Or(is[name], "none")).
+				Remedy("Use the trace, settings and servers of that run, or remove --resume and choose another --out.")
 		}
 	}
 	return nil
@@ -122,13 +127,13 @@ func load(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	if run.Info.Live == nil {
-		return nil, fmt.Errorf("%s: holds a simulation: want the folder of a replay", dir)
+		return nil, usererr.New("the folder %s holds a simulation, not a replay", dir).Remedy("Name the --out folder of a replay.")
 	}
 	var f liveFile
 	text, err := textfile.ReadFile(filepath.Join(dir, rundir.LiveFile))
 	err = cmp.Or(err, json.Unmarshal(text, &f))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", dir, rundir.LiveFile, err)
+		return nil, usererr.New("the %s of the replay in %s cannot be read: %w", rundir.LiveFile, dir, err)
 	}
 	tasks, err := loadTasks(dir)
 	if err != nil {
@@ -158,7 +163,7 @@ func loadTasks(dir string) ([]*Task, error) {
 	}
 	for _, name := range slices.Concat(want.Texts, want.Numbers) {
 		if !file.Has(name) {
-			return nil, fmt.Errorf("%s:1: column %s is missing", path, name)
+			return nil, usererr.New("the column %s is missing", name).At(path + ":1")
 		}
 	}
 	tasks := make([]*Task, file.Len)

@@ -7,15 +7,18 @@ import (
 )
 
 func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
+	const notABaseURL = "target must be an HTTP or HTTPS URL without a query, such as http://localhost:8000, but is "
 	for target, want := range map[string]string{
 		"http://localhost:8000":           "",
 		"https://gateway.example/models/": "",
-		"localhost:8000":                  "target: localhost:8000: want the URL of a server, such as http://localhost:8000",
-		"http://localhost:8000?key=a":     "target: http://localhost:8000?***: want the URL of a server, such as http://localhost:8000",
-		"http://localhost:":               "target: http://localhost:: want a port after the colon",
-		"http://localhost:8000#a":         "target: http://localhost:8000#***: want the URL of a server, such as http://localhost:8000",
-		"http://localhost:8000/v1":        "target: http://localhost:8000/v1: want http://localhost:8000: Reprise appends the API path",
-		"http://me:secret@localhost:8000": "target: http://***@localhost:8000: want no user and password in it: the files of the run would show them (REPRISE_API_KEY)",
+		"localhost:8000":                  notABaseURL + `"localhost:8000".`,
+		"http://localhost:8000?key=a":     notABaseURL + `"http://localhost:8000?***".`,
+		"http://localhost:":               "target has no port after the colon in http://localhost:\n  Add the port, as in http://localhost:8000",
+		"http://localhost:8000#a":         notABaseURL + `"http://localhost:8000#***".`,
+		"http://localhost:8000/v1": `target must be a URL without /v1, which Reprise appends, but is "http://localhost:8000/v1".` +
+			"\n  Use target=http://localhost:8000",
+		"http://me:secret@localhost:8000": "target has a user or password in http://***@localhost:8000, which the files of the run would show." +
+			"\n  Remove them from the URL, and put the API key into the environment variable REPRISE_API_KEY.",
 	} {
 		s := Defaults()
 		s.Run, s.Targets = "r", []string{target}
@@ -32,7 +35,7 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 // A pace that would have no effect is an error rather than silently ignored.
 func TestPacesAreRejectedWithRecordedTurns(t *testing.T) {
 	for _, c := range []struct{ tools, think, turns, want string }{
-		{PaceExecute, PaceRecorded, workload.TurnsRecorded, "tools: execute: want recorded with turns: recorded, where calls start at their recorded times"},
+		{PaceExecute, PaceRecorded, workload.TurnsRecorded, "tools=execute cannot be used with arrival.turns=recorded, because calls then start at their recorded times.\n  Remove one of them."},
 		{PaceNone, PaceRecorded, workload.TurnsRecorded, "arrival.tools: none: want recorded with turns: recorded, where calls start at their recorded times"},
 		{PaceRecorded, PaceNone, workload.TurnsRecorded, "arrival.think: none: want recorded with turns: recorded, where calls start at their recorded times"},
 		{PaceRecorded, PaceRecorded, workload.TurnsRecorded, ""},

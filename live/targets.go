@@ -2,14 +2,13 @@ package live
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"net/http"
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/live/wire"
@@ -72,7 +71,8 @@ func (t *targets) place(f *activeCall, nowMs float64) (c routing.Choice, held bo
 	c, held, err = t.placement.Place(r, t, nowMs)
 	err = cmp.Or(t.misread, err)
 	if err == nil && held && t.scheduler == nil {
-		err = fmt.Errorf("the router keeps call %s: want one that places calls at once", n.ID)
+		err = usererr.New("the router keeps call %s, but cannot release it later", n.ID).
+			Remedy("Use a router that places calls at once, or implement routing.Scheduler.")
 	}
 	return c, held, err
 }
@@ -191,7 +191,8 @@ func (t *targets) Overlap() []int32 {
 	if _, subscribes := t.placement.(routing.Subscriber); subscribes {
 		return nil
 	}
-	t.misread = errors.New("the router calls Overlapping.Overlap, which a client cannot observe: want a router that does not need routing.Overlap")
+	t.misread = usererr.New("the router calls Overlapping.Overlap, which a client cannot observe").
+		Remedy("Use a router that does not need routing.Overlap.")
 	return make([]int32, len(t.list))
 }
 

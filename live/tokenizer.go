@@ -3,16 +3,16 @@ package live
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -84,12 +84,12 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 			if fits {
 				continue
 			}
-			wrong := fmt.Sprintf("line %d: invocation %s: the recorded ids of its prompt decode to different text on %s: the trace was recorded with another tokenizer%s",
-				w.n.Line, w.n.ID, c.URL, digestOf(r.source.Header()))
+			wrong := fmt.Sprintf("the trace was recorded with another tokenizer%s: the prompt ids of invocation %s (line %d) "+
+				"decode to different text on %s", digestOf(r.source.Header()), w.n.ID, w.n.Line, c.URL)
 			if r.settings.Tokens == TokensExact {
-				return &setting.Error{Field: "tokens", Value: TokensExact, Want: "ids of the server's tokenizer: " + wrong}
+				return invalid.Setting("tokens", TokensExact, tokenizerError(wrong))
 			}
-			r.notes = append(r.notes, wrong)
+			r.addNotes(wrong)
 			r.found.mismatch = wrong
 			break
 		}
@@ -149,7 +149,14 @@ func (r *Replay) TokenizerMismatch() error {
 	if r.found.mismatch == "" || r.settings.lengthsOnly() {
 		return nil
 	}
-	return errors.New(r.found.mismatch + " (--tokens length works on any model; reprise trace retokenize converts the trace)")
+	return tokenizerError(r.found.mismatch)
+}
+
+// tokenizerError adds the remedies to the description of a tokenizer mismatch.
+func tokenizerError(mismatch string) *usererr.Error {
+	return usererr.New("%s", mismatch).
+		Remedy("Use --tokens length, which works on any model.").
+		Remedy("Or convert the trace: reprise trace retokenize TRACE --tokenizer DIR --out FILE")
 }
 
 // digestOf returns the trace's tokenizer digest as a message suffix, or "".
@@ -157,5 +164,5 @@ func digestOf(h trace.Header) string {
 	if h.Tokenizer == "" {
 		return ""
 	}
-	return ", " + h.Tokenizer
+	return " (" + h.Tokenizer + ")"
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/rundir"
@@ -38,7 +39,7 @@ func textTrace(prompt, messages string) memory {
 func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 	const chat = `{"api":"chat","messages":[{"role":"system","content":[{"type":"text","text":" You fix bugs.\nAlways. "}]},{"role":"user","content":"hi"},{"role":"assistant","content":null}]}`
 	const prompt = "<|system|>You fix bugs.\nAlways.<|user|>hi"
-	const differs = "line 2: invocation a/0: the recorded ids of its prompt decode to different text on http://server: the trace was recorded with another tokenizer"
+	const differs = "the trace was recorded with another tokenizer: the prompt ids of invocation a/0 (line 2) decode to different text on http://server"
 	same := func(ids []uint32) string {
 		text := make([]byte, len(ids))
 		for i, id := range ids {
@@ -65,7 +66,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 			p := live.Defaults()
 			p.Tokens = tokens
 			replay, err := prepared(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
-			refused := err != nil && err.Error() == "tokens: exact: want ids of the server's tokenizer: "+differs
+			refused := err != nil && usererr.Of(err).Statement() == differs
 			switch {
 			case tokens == live.TokensExact && refused != c.differs, err != nil && !refused:
 				t.Errorf("%s: tokens %s: %v", c.what, tokens, err)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -63,7 +63,12 @@ func (s *Settings) checkTools(has map[string]bool) (idle []string, err error) {
 	names := slices.Sorted(maps.Keys(has))
 	for _, name := range slices.Sorted(maps.Keys(s.ToolCommands)) {
 		if name != anyTool && !has[name] {
-			return nil, &setting.Error{Field: "tool-command", Value: name, Want: "the name of a tool of the trace: " + cmp.Or(invalid.Among(name, names, ""), "it has none")}
+			unknown := usererr.Unknown(usererr.This, "tool", name, names)
+			if len(names) == 0 {
+				unknown = usererr.New("%s names the tool %q, but the trace has no tools", usererr.This, name).
+					Remedy("Remove %s and %s.", usererr.This, usererr.Key("tools").To(PaceExecute))
+			}
+			return nil, invalid.Setting("tool-command", name, unknown)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return s.runs(&trace.Node{Kind: trace.Tool, Name: name}) }), nil

@@ -36,7 +36,7 @@ try:
     main.join()
     sys.exit("an empty join was accepted")
 except ValueError as e:
-    assert "of is missing" in str(e), e
+    assert "needs the field 'of'" in str(e), e
 `
 	cmd := exec.Command(python, "-c", agent, s.url)
 	cmd.Env = append(cmd.Environ(), "PYTHONPATH=../integrations/agent", "PYTHONDONTWRITEBYTECODE=1", "no_proxy=127.0.0.1")

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"compress/zlib"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -52,7 +53,7 @@ func decoded(body []byte, coding string, limit int) ([]byte, error) {
 		defer z.Close()
 		r = z
 	default:
-		return nil, errors.New("encoding " + coding + ", expected gzip, deflate, br or zstd")
+		return nil, fmt.Errorf("its encoding must be gzip, deflate, br or zstd, but is %s", coding)
 	}
 	text, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err == nil && len(text) > limit {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -88,7 +89,9 @@ func (r *expertWriter) account(result *Result) {
 	}
 	if len(r.failed) > 0 {
 		result.Partial += len(r.failed)
-		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s are left out (first: %v)", human.Plural(len(r.failed), "call"), r.failed[0]))
+		firstFailure := usererr.Of(r.failed[0]).Statement()
+		result.Incomplete = append(result.Incomplete,
+			fmt.Sprintf("the expert ids of %s are left out (first: %s)", human.Plural(len(r.failed), "call"), firstFailure))
 	}
 }
 

@@ -129,13 +129,13 @@ func TestStatedGraphsAreKept(t *testing.T) {
 func TestWrongMarksAreRefused(t *testing.T) {
 	s := start(t, &upstream{})
 	for _, c := range []struct{ mark, says string }{
-		{`{"mark":"tool_start"}`, "tool_start: tool is missing"},
-		{`{"mark":"toolstart","tool":"x"}`, "want invocation, tool_start"},
-		{`[{"mark":"join","session":"s"}]`, "join: of is missing"},
+		{`{"mark":"tool_start"}`, "tool_start needs the field 'tool'"},
+		{`{"mark":"toolstart","tool":"x"}`, "Use invocation, tool_start"},
+		{`[{"mark":"join","session":"s"}]`, "join needs the field 'of'"},
 		{`{"mark":"spawn","sesion":"s"}`, "unknown field"},
-		{`[{"mark":"spawn","session":"s"}][{"mark":"spawn","session":"t"}]`, "nothing after it"},
-		{`{"mark":"spawn","session":"s"} and`, "marks: "},
-		{``, "marks: "},
+		{`[{"mark":"spawn","session":"s"}][{"mark":"spawn","session":"t"}]`, "more text after its marks"},
+		{`{"mark":"spawn","session":"s"} and`, "the marks cannot be read: "},
+		{``, "the marks cannot be read: "},
 	} {
 		if got := s.post("/reprise/v1/marks", c.mark); c.mark != "" && !strings.Contains(got, c.says) {
 			t.Errorf("%s: %q, want %q", c.mark, got, c.says)

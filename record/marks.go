@@ -3,11 +3,11 @@ package record
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
@@ -25,14 +25,15 @@ func (r *Recorder) serveOwn(w http.ResponseWriter, req *http.Request, path strin
 			err = r.mark(body, ms)
 		}
 		if err != nil {
-			reply(w, http.StatusBadRequest, map[string]string{"error": err.Error()})
+			reply(w, http.StatusBadRequest, map[string]string{"error": usererr.Of(err).OneLine()})
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)
 	case path == "status" && req.Method == http.MethodGet:
 		reply(w, http.StatusOK, r.Counts())
 	default:
-		reply(w, http.StatusNotFound, map[string]string{"error": "expected POST " + ownPaths + "marks or GET " + ownPaths + "status"})
+		unknown := usererr.New("the recorder has no such endpoint").Remedy("Use POST %smarks or GET %[1]sstatus.", ownPaths)
+		reply(w, http.StatusNotFound, map[string]string{"error": unknown.OneLine()})
 	}
 }
 
@@ -54,10 +55,10 @@ func (r *Recorder) mark(body []byte, ms float64) error {
 	d.DisallowUnknownFields()
 	var marks []journal.Mark
 	if err := d.Decode(&marks); err != nil {
-		return fmt.Errorf("marks: %w", err)
+		return usererr.New("the marks cannot be read: %w", err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("marks: want one mark or one list of them, and nothing after it")
+		return usererr.New("the request has more text after its marks").Remedy("Send one mark, or one list of them.")
 	}
 	for i := range marks {
 		if err := checkMark(&marks[i]); err != nil {
@@ -92,11 +93,11 @@ func checkMark(m *journal.Mark) error {
 			want = "of"
 		}
 	default:
-		return fmt.Errorf("mark: %q: want %s, %s, %s, %s or %s", m.Kind,
-			journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join)
+		kinds := []string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join}
+		return usererr.Unknown("", "mark", m.Kind, kinds)
 	}
 	if want != "" {
-		return errors.New(m.Kind + ": " + want + " is missing")
+		return usererr.New("the mark %s needs the field '%s'", m.Kind, want)
 	}
 	return nil
 }

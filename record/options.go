@@ -1,7 +1,6 @@
 package record
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -61,23 +61,24 @@ func (o *Options) Validate() error {
 	isHTTP := o.Upstream != nil && (o.Upstream.Scheme == "http" || o.Upstream.Scheme == "https")
 	switch {
 	case !isHTTP || o.Upstream.Host == "":
-		return fmt.Errorf("upstream: %s: want a URL such as http://localhost:8000", shown)
+		return usererr.Invalid("--upstream", shown, "a URL such as http://localhost:8000")
 	case strings.HasSuffix(o.Upstream.Host, ":"):
-		return fmt.Errorf("upstream: %s: want a port after the colon", shown)
+		return usererr.New("--upstream has no port after the colon in %s", shown).Remedy("Add the port, as in http://localhost:8000")
 	case o.Upstream.RawQuery != "" || o.Upstream.Fragment != "":
-		return fmt.Errorf("upstream: %s: want no query and no fragment: each request supplies its own", shown)
+		return usererr.Invalid("--upstream", shown, "a URL without a query or a fragment").
+			Remedy("Remove everything from the ? or #. Each request supplies its own query.")
 	case strings.HasSuffix(strings.TrimRight(o.Upstream.Path, "/"), "/v1"):
-		return fmt.Errorf("upstream: %s: want it without /v1, which is in the path of each request", shown)
+		return usererr.Invalid("--upstream", shown, "a URL without /v1, which is in the path of each request")
 	case o.Journal == "":
-		return errors.New("journal: want a file")
+		return usererr.Missing("file for the journal")
 	case !slices.Contains([]string{"", AskAuto, AskAlways, AskNever}, o.Ask):
-		return fmt.Errorf("return-token-ids: %s: want %s, %s or %s", o.Ask, AskAuto, AskAlways, AskNever)
+		return usererr.Unknown("--return-token-ids", "value", o.Ask, []string{AskAuto, AskAlways, AskNever})
 	case !slices.Contains([]string{"", IDsAuto, IDsLocal, IDsAnswer}, o.IDs):
-		return fmt.Errorf("ids: %s: want %s, %s or %s", o.IDs, IDsAuto, IDsLocal, IDsAnswer)
+		return usererr.Unknown("--ids", "value", o.IDs, []string{IDsAuto, IDsLocal, IDsAnswer})
 	case o.ExpertsPerToken < 0:
-		return fmt.Errorf("experts-per-token: %d: want at least 1", o.ExpertsPerToken)
+		return usererr.Invalid("--experts-per-token", o.ExpertsPerToken, "at least 1")
 	case o.IDs == IDsLocal && o.Tokenizer == nil:
-		return errors.New("ids: local: want a tokenizer")
+		return usererr.Needs("--ids local", "a tokenizer").Remedy("Add --tokenizer DIR, with the folder of the model's tokenizer.json.")
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/cassette"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -59,7 +60,8 @@ func NewPlayer(path string) (*Player, error) {
 		return nil, err
 	}
 	if c.Len() == 0 {
-		return nil, fmt.Errorf("%s: no call has its text: want a recording made without --redact", path)
+		return nil, usererr.New("no call in %s has its text, so there is nothing to answer with", path).
+			Remedy("Use a recording that reprise record made without --redact.")
 	}
 	return &Player{cassette: c, notes: t.Report().Notes}, nil
 }
@@ -99,7 +101,7 @@ func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 		reply(w, http.StatusOK, map[string]any{"object": "list", "data": models})
 	default:
-		p.refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: a recording has only calls to models", req.Method, path))
+		p.refuse(w, http.StatusNotFound, fmt.Errorf("%s %s cannot be answered, because a recording has only calls to models", req.Method, path))
 	}
 }
 

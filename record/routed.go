@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -21,7 +22,7 @@ func (c *call) experts(from, prompt, output int) (stored *journal.Experts, route
 	}
 	t, err := c.table(prompt, output)
 	if err != nil {
-		c.r.opts.Log("expert ids of a call are left out: " + err.Error())
+		c.r.opts.Log("expert ids of a call are left out: " + usererr.Of(err).Statement())
 		return nil, from
 	}
 	from = min(from, t.Rows)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/otlp"
@@ -36,11 +38,14 @@ func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 	}
 	j := otlp.Journal(&all, redact)
 	if !slices.ContainsFunc(j.Entries, func(e journal.Entry) bool { return e.Call != nil }) {
-		return nil, fmt.Errorf("%s: %d spans, expected one of an inference (gen_ai.operation.name: chat, text_completion, generate_content)", strings.Join(files, ", "), len(all.Spans))
+		return nil, usererr.New("no span describes a call to a model, among %s", human.Plural(len(all.Spans), "span")).
+			At(strings.Join(files, ", ")).
+			Remedy("Export spans whose gen_ai.operation.name is chat, text_completion or generate_content.")
 	}
 	g := graph.Build(j)
 	if g.Size.Tasks == 0 {
-		return nil, fmt.Errorf("%s: no successful inference has token counts, expected gen_ai.usage.input_tokens and gen_ai.usage.output_tokens", strings.Join(files, ", "))
+		return nil, usererr.New("no successful inference has token counts").At(strings.Join(files, ", ")).
+			Remedy("Export spans with gen_ai.usage.input_tokens and gen_ai.usage.output_tokens.")
 	}
 	j.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
 	result, err := o.write(j, g, SpansFormat, &expertWriter{})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/token"
@@ -48,7 +49,8 @@ func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcin
 	case n < 1:
 		return nil, refuse("n", "n must be at least 1, got %d.", n)
 	case n > maxChoices/len(prompts):
-		return nil, refuse("n", "n: %d prompts with %d choices each: want at most %d choices in all", len(prompts), n, maxChoices)
+		return nil, refuse("n", "A request may have at most %d choices in all, but this one has %s with n=%d.",
+			maxChoices, human.Plural(len(prompts), "prompt"), n)
 	}
 	if f := s.check(q); f != nil {
 		return nil, f
@@ -157,7 +159,7 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 	case c.Model != "" && c.Model != s.options.Model:
 		return unknownModel(c.Model)
 	case c.StreamInterval != nil && *c.StreamInterval < 1:
-		return malformed("stream_interval", "stream_interval: %d: want at least 1", *c.StreamInterval)
+		return malformed("stream_interval", "%s", invalidValue("stream_interval", *c.StreamInterval, "at least 1"))
 	case q != nil && c.StreamOptions != nil && !bool(c.Stream):
 		return refuse("stream_options", "Stream options can only be defined when `stream=True`.")
 	case q != nil && q.MaxTokens != nil && int(*q.MaxTokens) > most:

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // completionRequest is the body of /v1/completions.
@@ -39,7 +41,7 @@ func (p *prompts) UnmarshalJSON(raw []byte) error {
 		err = lists[0].UnmarshalJSON(raw)
 	}
 	if err != nil {
-		return malformed("prompt", "prompt: want a string, a list of token ids, or a list of one of these")
+		return malformed("prompt", "prompt must be a string, a list of token ids, or a list of one of these.")
 	}
 	for i := range texts {
 		*p = append(*p, prompt{text: &texts[i]})
@@ -78,7 +80,7 @@ func (s *Server) encode(p *prompt, special *toggle) ([]uint32, *failure) {
 	}
 	ids, err := s.options.Tokenizer.Encode(*p.text, special == nil || bool(*special))
 	if err != nil {
-		return nil, refuse("prompt", "prompt: %v", err)
+		return nil, refuse("prompt", "The prompt cannot be tokenized: %s", usererr.Of(err).OneLine())
 	}
 	return ids, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/translate"
 )
 
@@ -26,13 +27,13 @@ type conversation struct {
 func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *failure) {
 	switch {
 	case !given(q.Messages) || string(q.Messages) == "[]":
-		return nil, refuse("messages", "messages: want at least one message")
+		return nil, refuse("messages", "messages must hold at least one message.")
 	case string(q.Tools) == "[]":
 		return nil, refuse("tools", "`tools` must not be an empty array. Either provide at least one tool or omit the field entirely.")
 	case given(q.ToolChoice) && string(q.ToolChoice) != `"none"` && !given(q.Tools):
 		return nil, refuse("tool_choice", "When using `tool_choice`, `tools` must be set.")
 	case given(q.Template):
-		return nil, refuse("chat_template", "chat_template: this server supports only its tokenizer's template")
+		return nil, refuse("chat_template", "chat_template is not supported, because this server uses only its tokenizer's template.")
 	case bool(q.Continue):
 		return nil, refuse("continue_final_message", "continue_final_message is not supported")
 	case q.Special != nil && bool(*q.Special):
@@ -42,7 +43,7 @@ func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *f
 	arguments := translate.Arguments(q.Arguments, q.Effort, q.Documents)
 	ids, err := s.options.Tokenizer.Chat(q.Messages, q.Tools, arguments, addsGenerationPrompt)
 	if err != nil {
-		return nil, refuse("messages", "%v", err)
+		return nil, refuse("messages", "%s", usererr.Of(err).OneLine())
 	}
 	return s.withImages(ids, images)
 }
@@ -62,7 +63,7 @@ func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncation, q *sa
 // translated converts the result of package translate to a conversation or an API error.
 func translated(c *translate.Chat, err error) (*conversation, *failure) {
 	if wrong := (*translate.Error)(nil); errors.As(err, &wrong) {
-		return nil, refuse(wrong.Field, "%v", err)
+		return nil, refuse(wrong.Field, "%s", usererr.Of(err).OneLine())
 	}
 	return &conversation{Messages: c.Messages, Tools: c.Tools, Arguments: c.Arguments}, nil
 }

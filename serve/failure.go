@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -39,6 +40,11 @@ func malformed(field, format string, args ...any) *failure {
 		f.Param = &field
 	}
 	return f
+}
+
+// invalidValue says on one line that a field has an invalid value.
+func invalidValue(field string, value any, valid string) string {
+	return usererr.Invalid(field, value, valid).OneLine()
 }
 
 // later sets f.late and returns f.

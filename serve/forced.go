@@ -10,25 +10,25 @@ func (s *Server) forcedByPlugin(f *forcing, q *sampling, prompt int, maxTokens i
 	}
 	ids := *f.Tokens
 	wrong := func(format string, args ...any) ([]uint32, *failure) {
-		return nil, refuse("reprise_tokens", "reprise_tokens: "+format, args...).later()
+		return nil, refuse("reprise_tokens", "reprise_tokens "+format, args...).later()
 	}
 	switch bad := slices.IndexFunc(ids, s.outOfVocabulary); {
 	case len(ids) == 0:
-		return wrong("want a list of token ids that is not empty")
+		return wrong("must hold at least one token id.")
 	case bad >= 0:
-		return wrong("id %d at position %d is outside the vocabulary of %d", ids[bad], bad, s.options.Vocabulary)
+		return wrong("has the id %d at position %d, which is outside the vocabulary of %d.", ids[bad], bad, s.options.Vocabulary)
 	case maxTokens != len(ids):
-		return wrong("%d ids but max_tokens is %d: want as many", len(ids), maxTokens)
+		return wrong("has %d ids, but max_tokens is %d. Set max_tokens to %[1]d.", len(ids), maxTokens)
 	case prompt+len(ids) > s.options.ContextTokens:
-		return wrong("%d ids behind a prompt of %d exceed the model's %d tokens", len(ids), prompt, s.options.ContextTokens)
+		return wrong("has %d ids, which with a prompt of %d exceed the model's %d tokens.", len(ids), prompt, s.options.ContextTokens)
 	case q.choices() > 1:
-		return wrong("not together with n, which is %d", *q.N)
+		return wrong("cannot be used with n, which is %d.", *q.N)
 	case q.DecodeTokens != nil:
-		return wrong("trace_decode_token_ids is set too")
+		return wrong("cannot be used with trace_decode_token_ids.")
 	case given(q.Structured):
-		return wrong("not together with structured_outputs")
+		return wrong("cannot be used with structured_outputs.")
 	case len(q.BadWords) > 0:
-		return wrong("not together with bad_words")
+		return wrong("cannot be used with bad_words.")
 	}
 	return narrow(ids), nil
 }

@@ -24,7 +24,7 @@ func (s *Server) generate(c *call, r *http.Request, body []byte) ([]*call, diale
 	case q.Sampling == nil:
 		return nil, nil, malformed("sampling_params", "sampling_params is required")
 	case q.OutputMode != "" && q.OutputMode != "tokens":
-		return nil, nil, refuse("output_mode", "output_mode: %s: want tokens", q.OutputMode)
+		return nil, nil, refuse("output_mode", "%s", invalidValue("output_mode", q.OutputMode, "tokens"))
 	}
 	q.Sampling.ReturnIDs, c.tokenized = q.ReturnIDs, true
 	var calls []*call

@@ -17,6 +17,7 @@ import (
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 )
 
@@ -60,12 +61,13 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
 		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.LongestSide {
-			return nil, refuse(field, "%s: image %d: want a PNG, JPEG or GIF in base64, with sides of at most %d pixels", field, len(images)+1, imagesize.LongestSide)
+			return nil, refuse(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
+				len(images)+1, field, human.Count(imagesize.LongestSide))
 		}
 		m := promptImage{digest: xxh3.HashString(data), tokens: s.options.ImageTokens(header.Width, header.Height)}
 		images = append(images, m)
 		if len(images) > imagesize.MostImages {
-			return nil, refuse(field, "%s: want at most %d images", field, imagesize.MostImages)
+			return nil, refuse(field, "%s may hold at most %s images.", field, human.Count(imagesize.MostImages))
 		}
 		text = fmt.Appendf(text, `%s{"type":"text","text":%q}`, body[copied:part.Index], m.placeholder())
 		copied = part.Index + len(part.Raw)
@@ -88,7 +90,7 @@ func (s *Server) withImages(prompt []uint32, images []promptImage) (ids []uint32
 	for i, m := range images {
 		at := bytes.Index(text[searched:], []byte(m.placeholder()))
 		if at < 0 {
-			return nil, refuse("messages", "image %d has no place in the chat template: want images in the messages of the user", i+1)
+			return nil, refuse("messages", "Image %d has no place in the chat template. Put images into the user's messages.", i+1)
 		}
 		first := max(copied, sort.SearchInts(ends, searched+at+1))
 		ids = append(ids, prompt[copied:first]...)

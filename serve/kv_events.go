@@ -15,6 +15,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // KVEvents publishes KV cache events over ZMQ, like vLLM 0.32 with --kv-events-config. A message
@@ -84,11 +85,11 @@ func hostPort(endpoint string) (host string, port int, err error) {
 	rest, isTCP := strings.CutPrefix(endpoint, "tcp://")
 	host, text, err := net.SplitHostPort(rest)
 	if err != nil || !isTCP {
-		return "", 0, fmt.Errorf("%s: want tcp://HOST:PORT", endpoint)
+		return "", 0, usererr.Invalid("the address", endpoint, "tcp://HOST:PORT, such as tcp://127.0.0.1:5557")
 	}
 	port, err = strconv.Atoi(text)
 	if err != nil {
-		return "", 0, fmt.Errorf("%s: want a port number", endpoint)
+		return "", 0, usererr.Invalid("the port of "+endpoint, text, "a number")
 	}
 	if host == "*" {
 		host = ""

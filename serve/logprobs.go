@@ -72,13 +72,13 @@ const maxLogprobs = 20
 // switch and top_logprobs as the count. Other APIs put the count in logprobs.
 func (s *Server) parseLogprobs(q *sampling, chat bool) (*logprobWriter, *failure) {
 	if given(q.PromptLogprob) {
-		return nil, refuse("prompt_logprobs", "prompt_logprobs: not supported by a simulated server")
+		return nil, refuse("prompt_logprobs", "prompt_logprobs is not supported by a simulated server.")
 	}
 	field, asked := "logprobs", q.Logprobs
 	if chat {
 		switch {
 		case given(q.Logprobs) && string(q.Logprobs) != "true":
-			return nil, refuse("logprobs", "logprobs: %s: want true or false", q.Logprobs)
+			return nil, refuse("logprobs", "logprobs must be true or false, but is %s. Put a count into top_logprobs.", q.Logprobs)
 		case !given(q.Logprobs) && given(q.TopLogprobs) && string(q.TopLogprobs) != "0":
 			return nil, refuse("top_logprobs", "when using `top_logprobs`, `logprobs` must be set to true.")
 		case !given(q.Logprobs):
@@ -94,7 +94,7 @@ func (s *Server) parseLogprobs(q *sampling, chat bool) (*logprobWriter, *failure
 	}
 	t := &logprobWriter{server: s, distribution: s.distribution(), asIDs: bool(q.AsIDs)}
 	if json.Unmarshal(asked, &t.top) != nil || t.top < 0 {
-		return nil, refuse(field, "%s: %s: want a number from 0 to %d", field, asked, maxLogprobs)
+		return nil, refuse(field, "%s must be a whole number from 0 to %d, but is %s.", field, maxLogprobs, asked)
 	}
 	if t.top > maxLogprobs {
 		return nil, refuse(field, "Requested sample logprobs of %d, which is greater than max allowed: %d", t.top, maxLogprobs)

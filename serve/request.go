@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // reader parses a request into one call per choice and returns the dialect of the response. It
@@ -70,7 +71,7 @@ func bodyOf(w http.ResponseWriter, r *http.Request) ([]byte, *failure) {
 	case !utf8.Valid(text):
 		return nil, malformed("", "The request is not UTF-8")
 	case string(bytes.TrimSpace(text)) == "null":
-		return nil, malformed("", "The request is a JSON null: want an object")
+		return nil, malformed("", "The request must be an object, but is a JSON null.")
 	}
 	return text, nil
 }
@@ -85,9 +86,11 @@ func parse(body []byte, into any) *failure {
 	case errors.As(err, &known):
 		return known
 	case errors.As(err, &wrong) && wrong.Field == "":
-		return malformed("", "The request is a JSON %s: want an object", wrong.Value)
+		return malformed("", "The request must be an object, but is a JSON %s.", wrong.Value)
 	case errors.As(err, &wrong):
-		return malformed(wrong.Field, "%s: %s: want %s", wrong.Field, wrong.Value, jsonType(wrong.Type))
+		return malformed(wrong.Field, "%s must be %s, but is a JSON %s.", wrong.Field, jsonType(wrong.Type), wrong.Value)
+	case json.Valid(body):
+		return malformed("", "The request is invalid: %s", usererr.Of(err).OneLine())
 	default:
 		return malformed("", "The request is not JSON: %v", err)
 	}

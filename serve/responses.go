@@ -88,15 +88,15 @@ func (q *responsesRequest) check() *failure {
 	case q.Input == nil:
 		return malformed("input", "input is required")
 	case len(q.Tools) == 0 && given(q.ToolChoice) && choice != `"auto"` && choice != `"none"`:
-		return refuse("tool_choice", "tool_choice: %s: want tools as well", choice)
+		return refuse("tool_choice", "tool_choice %s needs tools. Add them, or remove tool_choice.", choice)
 	case bool(q.Background):
-		return refuse("background", "background: responses are not stored here, so they cannot be retrieved later")
+		return refuse("background", "background is not supported, because responses are not stored here.")
 	case q.Previous != "":
 		f := refuse("response_id", "Response with id '%s' not found: responses are not stored here.", q.Previous)
 		f.Type, f.Code = "invalid_request_error", http.StatusNotFound
 		return f
 	case given(q.Conversation):
-		return refuse("conversation", "conversation: conversations are not stored here: want the whole conversation in input")
+		return refuse("conversation", "conversation is not supported, because conversations are not stored here. Send all of it in input.")
 	case given(q.Prompt):
 		return refuse("prompt", "prompt template is not supported")
 	case given(q.History):

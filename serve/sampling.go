@@ -74,11 +74,11 @@ func (s *salt) UnmarshalJSON(raw []byte) error {
 	var text *string
 	switch err := json.Unmarshal(raw, &text); {
 	case err != nil || text != nil && *text == "":
-		return refuse("cache_salt", "cache_salt: want a string that is not empty")
+		return refuse("cache_salt", "cache_salt must be a string that is not empty.")
 	case text == nil:
 		return nil
 	case len([]rune(*text)) > 128 || strings.ContainsAny(*text, "@/\\\x00"):
-		return refuse("cache_salt", "cache_salt: want at most 128 characters, and none of @, /, \\ and NUL")
+		return refuse("cache_salt", "cache_salt must have at most 128 characters, and none of @, /, \\ and NUL.")
 	}
 	*s = salt(*text)
 	return nil
@@ -107,7 +107,8 @@ func (s *Server) check(q *sampling) *failure {
 	}
 	switch bad := slices.IndexFunc(q.StopTokenIDs, s.outOfVocabulary); {
 	case bad >= 0:
-		return refuse("stop_token_ids", "stop_token_ids: %d: want ids of the vocabulary of %d", q.StopTokenIDs[bad], s.options.Vocabulary)
+		return refuse("stop_token_ids", "stop_token_ids has the id %d, which is outside the vocabulary of %d.",
+			q.StopTokenIDs[bad], s.options.Vocabulary)
 	case q.MaxTokens != nil && *q.MaxTokens < 1:
 		return refuse("max_tokens", "max_tokens must be at least 1, got %d.", *q.MaxTokens)
 	case q.MinTokens < 0:

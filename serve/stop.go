@@ -22,7 +22,7 @@ func (s *stops) UnmarshalJSON(raw []byte) error {
 		return nil
 	}
 	if json.Unmarshal(raw, (*[]string)(s)) != nil || len(*s) > maxStops {
-		return malformed("stop", "stop: want a string or a list of at most %d strings", maxStops)
+		return malformed("stop", "stop must be a string or a list of at most %d strings.", maxStops)
 	}
 	return nil
 }

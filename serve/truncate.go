@@ -11,11 +11,11 @@ func (s *Server) truncate(prompt []uint32, q *truncation) ([]uint32, *failure) {
 	most := s.options.ContextTokens
 	switch {
 	case q.Side != "" && q.Side != "left" && q.Side != "right":
-		return nil, malformed("truncation_side", "truncation_side: %s: want left or right", q.Side)
+		return nil, malformed("truncation_side", "%s", invalidValue("truncation_side", q.Side, "left or right"))
 	case q.Truncate == nil:
 		return prompt, nil
 	case int(*q.Truncate) < -1 || int(*q.Truncate) > most:
-		return nil, refuse("truncate_prompt_tokens", "truncate_prompt_tokens: %d: want -1, or at most %d", *q.Truncate, most)
+		return nil, refuse("truncate_prompt_tokens", "truncate_prompt_tokens must be from -1 to %d, but is %d.", most, *q.Truncate)
 	}
 	n := int(*q.Truncate)
 	if n < 0 {

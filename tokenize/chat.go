@@ -12,11 +12,12 @@ import (
 	"github.com/ardanlabs/jinja"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
 
 // ErrNoTemplate is returned if a model has no chat template.
-var ErrNoTemplate = errors.New("tokenize: the model has no chat template")
+var ErrNoTemplate = errors.New("the model has no chat template")
 
 // openTemplate compiles source, or the chat template in dir if source is empty.
 func (m *Model) openTemplate(dir, source string) error {
@@ -41,7 +42,8 @@ func (m *Model) openTemplate(dir, source string) error {
 	} else if file, err := input.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
 		path, source = filepath.Join(dir, "chat_template.jinja"), string(file)
 	} else if len(config.Template) > 0 && json.Unmarshal(config.Template, &source) != nil {
-		return fmt.Errorf("%s: chat_template: several, expected one: put it into chat_template.jinja", path)
+		return usererr.New("chat_template holds several templates, but only one can be used").At(path).
+			Remedy("Put the one to use into chat_template.jinja in the same folder.")
 	}
 	if source == "" {
 		return nil

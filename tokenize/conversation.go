@@ -99,7 +99,7 @@ func normalizeTools(tools json.RawMessage) (json.RawMessage, error) {
 	}
 	for i := range known {
 		if known[i].Function.Name == "" {
-			return nil, errors.New("tools: function: name: want one")
+			return nil, fmt.Errorf("tools[%d] has no function.name", i)
 		}
 		known[i].Type = "function"
 	}
@@ -111,9 +111,9 @@ func read(text json.RawMessage, into any) error {
 	var wrong *json.UnmarshalTypeError
 	switch err := jsonfield.Unmarshal(text, into); {
 	case errors.As(err, &wrong) && wrong.Field != "":
-		return fmt.Errorf("%s: a JSON %s: want the type that the chat API specifies", wrong.Field, wrong.Value)
+		return fmt.Errorf("%s cannot be a JSON %s in the chat API", wrong.Field, wrong.Value)
 	case errors.As(err, &wrong):
-		return errors.New("want objects")
+		return errors.New("the value must be a list of objects")
 	default:
 		return err
 	}
@@ -130,7 +130,7 @@ func marshal(v any) json.RawMessage {
 // normalize prepares m for a template. parts is set if the template accepts lists of parts.
 func (m *message) normalize(parts bool) error {
 	if m.Role == "" {
-		return errors.New("role: want a name")
+		return errors.New("a message has no role")
 	}
 	if err := m.readContent(parts && m.Role != "tool"); err != nil {
 		return err
@@ -160,12 +160,12 @@ func (m *message) readContent(parts bool) error {
 	}
 	var list []contentPart
 	if json.Unmarshal(m.Content, &list) != nil {
-		return errors.New("content: want a string or a list of parts")
+		return errors.New("content must be a string or a list of parts")
 	}
 	texts := make([]string, len(list))
 	for i, p := range list {
 		if p.Type != "text" {
-			return fmt.Errorf("content: a part of type %s: want text", p.Type)
+			return fmt.Errorf("content has a part of type %s, but only text is supported", p.Type)
 		}
 		texts[i] = m.stripBillingHeader(p.Text)
 	}

@@ -54,17 +54,17 @@ func TestTemplateInputsMatchVLLM(t *testing.T) {
 
 func TestInvalidMessagesAreRejected(t *testing.T) {
 	for messages, want := range map[string]string{
-		`["x"]`:                         "messages: want objects",
-		`[{"role":5}]`:                  "messages: role: a JSON number",
-		`[{"content":"x"}]`:             "messages: role: want a name",
-		`[{"role":"user","content":5}]`: "messages: content: want a string or a list of parts",
-		`[{"role":"user","content":[{"type":"image_url"}]}]`: "messages: content: a part of type image_url: want text",
+		`["x"]`:                         "messages: the value must be a list of objects",
+		`[{"role":5}]`:                  "messages: role cannot be a JSON number",
+		`[{"content":"x"}]`:             "messages: a message has no role",
+		`[{"role":"user","content":5}]`: "messages: content must be a string or a list of parts",
+		`[{"role":"user","content":[{"type":"image_url"}]}]`: "messages: content has a part of type image_url, but only text is supported",
 	} {
 		if _, _, err := tokenize.Normalize([]byte(messages), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", messages, err, want)
 		}
 	}
-	if _, _, err := tokenize.Normalize([]byte("[]"), []byte(`[5]`)); err == nil || !strings.Contains(err.Error(), "tools: want objects") {
+	if _, _, err := tokenize.Normalize([]byte("[]"), []byte(`[5]`)); err == nil || !strings.Contains(err.Error(), "tools: the value must be a list of objects") {
 		t.Error(err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dlclark/regexp2/v2"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // maxWord bounds the bytes of a word that is merged into tokens.
@@ -96,7 +98,7 @@ func (e *encoder) add(text string) error {
 	for len(text) > maxWord {
 		end := e.lastBoundary(text)
 		if end == 0 {
-			return fmt.Errorf("a word of %d bytes: want at most %d", len(text), maxWord)
+			return fmt.Errorf("a word of %d bytes exceeds the limit of %s", len(text), human.Count(maxWord))
 		}
 		e.merge(text[:end])
 		text = text[end:]

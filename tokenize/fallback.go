@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Tokenizers that come from SentencePiece, such as those of Gemma, Mistral and Llama 2, merge characters
@@ -38,7 +40,7 @@ func (m *Model) readCharacters(vocab map[string]uint32) error {
 			id, known = m.characters[text]
 		}
 		if !known {
-			return fmt.Errorf("model: byte_fallback without the token %s, expected one for each byte", name)
+			return usererr.New("byte_fallback needs a token for each byte, but the model lacks %s", name)
 		}
 		m.bytes[b] = int32(id)
 		m.pieces[id].bytes = text

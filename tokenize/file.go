@@ -2,9 +2,10 @@ package tokenize
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // file is the supported subset of tokenizer.json.
@@ -71,7 +72,7 @@ func (m *mergeRule) UnmarshalJSON(text []byte) error {
 		pair = strings.Split(s, " ")
 	}
 	if len(pair) != 2 {
-		return fmt.Errorf("merges: %s: want two tokens", text)
+		return usererr.New("each entry of merges must be two tokens, but one is %s", text)
 	}
 	*m = mergeRule{pair[0], pair[1]}
 	return nil

@@ -3,13 +3,17 @@ package tokenize
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
 
@@ -44,6 +48,10 @@ func Open(dir string) (*Model, error) { return OpenWithTemplate(dir, "") }
 func OpenWithTemplate(dir, source string) (*Model, error) {
 	path := filepath.Join(dir, "tokenizer.json")
 	text, err := input.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, usererr.New("%s does not exist", path).Wrap(err).
+			Remedy("Name the local folder that holds the model's tokenizer.json. Nothing is downloaded.")
+	}
 	if err != nil {
 		return nil, err
 	}

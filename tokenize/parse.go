@@ -3,10 +3,12 @@ package tokenize
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/dlclark/regexp2/v2"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // maxIDs bounds the vocabulary size. Current models stay below 300,000.
@@ -33,12 +35,15 @@ func (m *Model) readVocabulary(f *file) error {
 	b := &f.Model
 	old := b.Type == "" && len(b.Merges) > 0 // GPT-2's file does not name its type
 	isBPE := b.Type == "BPE" || old
-	if !isBPE || b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
-		return fmt.Errorf("model: %s, expected BPE without prefix, suffix and dropout", b.Type)
+	if !isBPE {
+		return usererr.Invalid("model.type", b.Type, "BPE, the only supported kind of tokenizer")
+	}
+	if b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
+		return usererr.New("the model has a subword prefix, a word suffix or dropout, and only BPE without them is supported")
 	}
 	n := f.size()
 	if n > maxIDs {
-		return fmt.Errorf("model: an id of %d, expected less than %d", n-1, maxIDs)
+		return usererr.Invalid("the model's largest token id", n-1, "less than "+human.Count(maxIDs))
 	}
 	m.pieces = make([]piece, n)
 	if b.IgnoreMerges {
@@ -60,7 +65,8 @@ func (m *Model) readVocabulary(f *file) error {
 		case ok:
 			m.bytes[i] = int32(id)
 		case b.Unknown != "":
-			return fmt.Errorf("model: unk_token: %q for byte %d, expected a token for each byte, or none for unknown ones", b.Unknown, i)
+			return usererr.New("the model uses the unk_token %q for byte %d, which is not supported", b.Unknown, i).
+				Remedy("Use a tokenizer with a token for each byte, or without an unk_token.")
 		default:
 			m.bytes[i] = -1
 		}
@@ -76,7 +82,7 @@ func (m *Model) readMerges(list []mergeRule, vocab map[string]uint32) error {
 		right, also := vocab[words[1]]
 		both, too := vocab[words[0]+words[1]]
 		if !known || !also || !too {
-			return fmt.Errorf("merges: %q and %q, expected both tokens and their concatenation in the vocabulary", words[0], words[1])
+			return usererr.New("merges joins %q and %q, but the vocabulary lacks one of them or their concatenation", words[0], words[1])
 		}
 		m.merges[pair{left, right}] = product{uint32(rank), both}
 	}
@@ -89,7 +95,8 @@ func (m *Model) readNormalizer(text json.RawMessage) error {
 		replacesSpaces := p.Type == "Replace" && p.Pattern["String"] == " " && p.Content == spaceMark
 		marksSpaces := p.Type == "Prepend" || replacesSpaces
 		if p.Type != "NFC" && (m.characters == nil || !marksSpaces) {
-			return fmt.Errorf("normalizer: %s, expected NFC or none; with byte_fallback also Prepend, and Replace of a space by %s", p.Type, spaceMark)
+			return usererr.New("the normalizer %s is not supported", p.Type).
+				Remedy("Use a tokenizer with NFC or none. With byte_fallback, Prepend and Replace of a space by %s work too.", spaceMark)
 		}
 	}
 	m.normalizers = list
@@ -101,7 +108,7 @@ func (m *Model) readAdded(list []added) error {
 	for i := range list {
 		a := &list[i]
 		if a.Content == "" {
-			return fmt.Errorf("added_tokens: %d has no content", a.ID)
+			return usererr.New("token %d of added_tokens has no content", a.ID)
 		}
 		m.pieces[a.ID] = piece{a.Content, a.Special}
 		if m.characters != nil {
@@ -139,7 +146,7 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		pattern, only := "", false
 		switch {
 		case bytes:
-			return fmt.Errorf("pre_tokenizer: %s after ByteLevel", p.Type)
+			return usererr.New("the pre_tokenizer %s is not supported after ByteLevel", p.Type)
 		case p.Type == "Metaspace" && m.characters != nil && i == 0 && p.Replacement == spaceMark:
 			pattern = m.readMetaspace(p)
 		case p.Type == "Split" && p.Pattern["String"] == " " && !p.Invert && !keepsSpaces: // Gemma 3 splits at spaces that are gone
@@ -157,7 +164,9 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		case p.Type == "Digits":
 			pattern = `\p{N}+`
 		default:
-			return fmt.Errorf("pre_tokenizer: %s, expected ByteLevel without a prefix space, Split that isolates or keeps what a Regex finds, Digits, or with byte_fallback Metaspace first", p.Type)
+			return usererr.New("the pre_tokenizer %s is not supported in this form", p.Type).
+				Remedy("Use a tokenizer with ByteLevel without a prefix space, Split that isolates or keeps what a Regex finds, " +
+					"or Digits. With byte_fallback, Metaspace may come first.")
 		}
 		if pattern == "" {
 			continue
@@ -165,12 +174,12 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		// No stack limit: one word may span the whole text.
 		re, err := regexp2.Compile(pattern, regexp2.OptionMaxBacktrackingStackSize(-1))
 		if err != nil {
-			return fmt.Errorf("pre_tokenizer: %w", err)
+			return usererr.New("the pattern of the pre_tokenizer cannot be compiled: %w", err)
 		}
 		m.splits = append(m.splits, split{re, only})
 	}
 	if !bytes && m.characters == nil {
-		return errors.New("pre_tokenizer: nothing, expected ByteLevel, or a model with byte_fallback")
+		return usererr.Needs("a model without byte_fallback", "the pre_tokenizer ByteLevel")
 	}
 	return nil
 }
@@ -194,7 +203,7 @@ func (m *Model) readProcessor(text json.RawMessage) error {
 				*ids = append(*ids, p.SpecialTokens[piece.Special.ID].IDs...)
 			}
 		default:
-			return fmt.Errorf("post_processor: %s, expected ByteLevel or TemplateProcessing", p.Type)
+			return usererr.Invalid("post_processor", p.Type, "ByteLevel or TemplateProcessing")
 		}
 	}
 	return nil

@@ -156,17 +156,17 @@ func TestUnsupportedTokenizersAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		added, normalizer, pre, post, model, merges, want string
 	}{
-		{"", "null", `{"type":"ByteLevel"}`, "null", "Unigram", "", "model: Unigram"},
+		{"", "null", `{"type":"ByteLevel"}`, "null", "Unigram", "", `model.type must be BPE, the only supported kind of tokenizer, but is "Unigram"`},
 		{`},{"id":1,"content":""`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "added_tokens"},
-		{"", `{"type":"NFKC"}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "normalizer: NFKC"},
-		{"", "null", `{"type":"Metaspace"}`, "null", "BPE", "", "pre_tokenizer: Metaspace"},
-		{"", "null", "null", "null", "BPE", "", "expected ByteLevel"},
+		{"", `{"type":"NFKC"}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "normalizer NFKC is not supported"},
+		{"", "null", `{"type":"Metaspace"}`, "null", "BPE", "", "pre_tokenizer Metaspace is not supported"},
+		{"", "null", "null", "null", "BPE", "", "needs the pre_tokenizer ByteLevel"},
 		{"", "null", `{"type":"Split","behavior":"Isolated","pattern":{"Regex":"("}}`, "null", "BPE", "", "pre_tokenizer"},
-		{"", "null", `{"type":"ByteLevel"}`, `{"type":"BertProcessing"}`, "BPE", "", "post_processor: BertProcessing"},
-		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `"a b c"`, "want two tokens"},
+		{"", "null", `{"type":"ByteLevel"}`, `{"type":"BertProcessing"}`, "BPE", "", `post_processor must be ByteLevel or TemplateProcessing, but is "BertProcessing"`},
+		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `"a b c"`, "must be two tokens"},
 		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `"a b"`, `"a" and "b"`},
-		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `],"unk_token":"x","merges":[`, `unk_token: "x"`},
-		{`},{"id":4000000000,"content":"y"`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "an id of 4000000000"},
+		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `],"unk_token":"x","merges":[`, `unk_token "x"`},
+		{`},{"id":4000000000,"content":"y"`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "id must be less than 16,777,216, but is 4000000000"},
 	} {
 		dir := t.TempDir()
 		text := fmt.Sprintf(whole, c.added, c.normalizer, c.pre, c.post, c.model, c.merges)
@@ -189,7 +189,7 @@ func TestSeveralChatTemplatesAreRejected(t *testing.T) {
 	if err := os.WriteFile(config, []byte(`{"chat_template":[{"name":"default","template":"x"},{"name":"tool_use","template":"y"}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tokenize.Open(dir); err == nil || !strings.Contains(err.Error(), "chat_template: several") {
+	if _, err := tokenize.Open(dir); err == nil || !strings.Contains(err.Error(), "chat_template holds several") {
 		t.Error(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte("{{ messages[0].content }}"), 0o600); err != nil {

@@ -138,7 +138,7 @@ func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (str
 // date implements strftime_now of transformers' chat templates.
 func (t *Transcript) date(args []jinja.Value, _ map[string]jinja.Value) (jinja.Value, error) {
 	if len(args) != 1 {
-		return jinja.None(), fmt.Errorf("strftime_now: %d arguments: want a format", len(args))
+		return jinja.None(), fmt.Errorf("strftime_now takes one format, but got %d arguments", len(args))
 	}
 	var pairs []string
 	for directive, layout := range dateLayouts {

@@ -1,10 +1,8 @@
 package force
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
@@ -107,5 +105,5 @@ func Find(name string) (Mode, error) {
 			return m, nil
 		}
 	}
-	return nil, fmt.Errorf("force: %q: want one of %s", name, strings.Join(Names(), ", "))
+	return nil, usererr.Unknown("", "forcing mode", name, Names())
 }

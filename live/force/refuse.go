@@ -27,7 +27,7 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("line %d: invocation %s: %s: %s", r.Line, r.Node, r.Reason, r.Detail)
+	return fmt.Sprintf("line %d: invocation %s (%s): %s", r.Line, r.Node, r.Reason, r.Detail)
 }
 
 // Refuse validates a call before anything is sent and returns a [*Refusal] or nil. It catches every
@@ -39,21 +39,22 @@ func Refuse(m Mode, n *trace.Node, l Limits) error {
 	sum := int64(n.InputTokens) + int64(n.OutputTokens)
 	switch {
 	case n.InputTokens == 0:
-		return refuse(metrics.EmptyPrompt, "0 tokens: want at least 1")
+		return refuse(metrics.EmptyPrompt, "the prompt has no tokens")
 	case n.OutputTokens == 0:
-		return refuse(metrics.EmptyOutput, "0 tokens: want at least 1")
+		return refuse(metrics.EmptyOutput, "the output has no tokens")
 	case l.MaxModelLen > 0 && sum > int64(l.MaxModelLen):
-		return refuse(metrics.MaxModelLen, "%d + %d tokens: want at most %d", n.InputTokens, n.OutputTokens, l.MaxModelLen)
+		return refuse(metrics.MaxModelLen, "%d prompt and %d output tokens exceed the server's context of %d",
+			n.InputTokens, n.OutputTokens, l.MaxModelLen)
 	case l.MaxPrompt > 0 && int(n.InputTokens) > l.MaxPrompt:
-		return refuse(metrics.MaxModelLen, "a prompt of %d tokens: want at most %d", n.InputTokens, l.MaxPrompt)
+		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d", n.InputTokens, l.MaxPrompt)
 	case m.Level() >= Tokens && !Known(n.Input):
-		return refuse(metrics.UnknownTokens, "the ids of the prompt are not in the trace: want them (%s)", lengthAdvice(m))
+		return refuse(metrics.UnknownTokens, "the ids of the prompt are not in the trace (%s)", lengthAdvice(m))
 	case m.Level() >= Tokens && !Known(n.Output):
-		return refuse(metrics.UnknownTokens, "the ids of the output are not in the trace: want them (%s)", lengthAdvice(m))
+		return refuse(metrics.UnknownTokens, "the ids of the output are not in the trace (%s)", lengthAdvice(m))
 	}
 	if l.Vocabulary > 0 && !l.FoldIDs {
 		if id := Largest(n); id >= int64(l.Vocabulary) {
-			return refuse(metrics.OutsideVocabulary, "token id %d: want less than %d", id, l.Vocabulary)
+			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d", id, l.Vocabulary)
 		}
 	}
 	s, err := SamplingOf(n, l)

@@ -49,7 +49,7 @@ func ParseSampling(recorded json.RawMessage) (*Sampling, error) {
 	s := &Sampling{}
 	if len(recorded) > 0 {
 		if json.Unmarshal(recorded, &s.values) != nil {
-			return nil, fmt.Errorf("sampling: %s: want an object", short(recorded))
+			return nil, fmt.Errorf("sampling must be an object, but is %s", short(recorded))
 		}
 	}
 	if penalty := s.values["repeat_penalty"]; penalty != nil { // llama.cpp's name
@@ -140,11 +140,11 @@ func (s *Sampling) refuseForced() string {
 		value := s.values[name]
 		switch u := parameters[name]; {
 		case u == extraOutput && !isNeutral(name, value):
-			return fmt.Sprintf("sampling.%s: %s: want %s", name, short(value), neutralValue(name))
+			return notNeutralReason(name, value)
 		case u == grammar && !isNeutral(name, value):
-			return fmt.Sprintf("sampling.%s: %s: want none, or --ignore-grammar", name, short(value))
+			return fmt.Sprintf("sampling.%s constrains the output to %s, unless --ignore-grammar drops it", name, short(value))
 		case u == shape && !isNumeric(name, value):
-			return fmt.Sprintf("sampling.%s: %s: want numbers", name, short(value))
+			return notNumericReason(name, value)
 		}
 	}
 	return ""
@@ -158,10 +158,11 @@ func (s *Sampling) refuseFree() string {
 		value := s.values[name]
 		switch u := parameters[name]; {
 		case (u == extraOutput || notInCompletions) && !isNeutral(name, value):
-			return fmt.Sprintf("sampling.%s: %s: want %s", name, short(value), neutralValue(name))
-		case u&(shape|seed) != 0 && !isNumeric(name, value),
-			u&(end|grammar) != 0 && isRedacted(value):
-			return fmt.Sprintf("sampling.%s: %s: want what was recorded", name, short(value))
+			return notNeutralReason(name, value)
+		case u&(shape|seed|end|grammar) != 0 && isRedacted(value):
+			return fmt.Sprintf("sampling.%s was redacted, so it cannot be sent as recorded", name)
+		case u&(shape|seed) != 0 && !isNumeric(name, value):
+			return notNumericReason(name, value)
 		}
 	}
 	return ""
@@ -174,12 +175,17 @@ var neutral = map[string][]string{
 	"tool_choice": {`"auto"`, `"none"`}, "bad_words": {"[]"}, "logprobs": {"false"}, "grammar": {`""`},
 }
 
-// neutralValue returns a value for which the parameter has no effect.
-func neutralValue(name string) string {
+// notNeutralReason refuses a parameter that a replay supports only with a value that has no effect.
+func notNeutralReason(name string, value json.RawMessage) string {
+	supported := "absent"
 	if values := neutral[name]; len(values) > 0 {
-		return values[0]
+		supported = values[0]
 	}
-	return "none"
+	return fmt.Sprintf("sampling.%s must be %s in a replay, but is %s", name, supported, short(value))
+}
+
+func notNumericReason(name string, value json.RawMessage) string {
+	return fmt.Sprintf("sampling.%s must be numeric, but is %s", name, short(value))
 }
 
 // isNeutral reports whether the value has no effect.

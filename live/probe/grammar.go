@@ -42,7 +42,7 @@ func (p *Prober) poster(model string) llamacpp.Post {
 			return err
 		}
 		if status != http.StatusOK {
-			return fmt.Errorf("%s: status %d: %s", path, status, p.Client.Reason(text))
+			return fmt.Errorf("%s answers with status %d (%s)", path, status, p.Client.Reason(text))
 		}
 		return wire.Decode(text, answer)
 	}

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
@@ -102,14 +101,12 @@ func (p *Prober) get(ctx context.Context, path string, into any) error {
 	text, status, err := p.Client.Get(ctx, p.URL+path, p.Header)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s: %w", p.URL, err)
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return fmt.Errorf("%s%s: status %d: %s: want a valid API key (REPRISE_API_KEY)", p.URL, path, status, p.Client.Reason(text))
+		return p.fetchError(err, status)
 	case status != http.StatusOK:
-		return fmt.Errorf("%s%s: status %d: %s: want an OpenAI-compatible server", p.URL, path, status, p.Client.Reason(text))
+		return p.statusError(path, status, text)
 	}
 	if err := wire.Decode(text, into); err != nil {
-		return fmt.Errorf("%s%s: %w", p.URL, path, err)
+		return usererr.New("the answer of %s%s is not the JSON of OpenAI's API (%w)", p.URL, path, err).Remedy(useAPIServer)
 	}
 	return nil
 }
@@ -140,14 +137,12 @@ func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.Abou
 		return about, nil
 	}
 	at := slices.Index(served, cmp.Or(p.Model, p.Recorded))
-	all := wire.Line(invalid.Among(cmp.Or(p.Model, p.Recorded), served, "GET /v1/models"))
 	switch {
 	case len(served) == 0:
-		return about, fmt.Errorf("%s: it serves no model", p.URL)
-	case at < 0 && p.Model != "":
-		return about, fmt.Errorf("%s: it serves %s: want a server with %s", p.URL, all, p.Model)
-	case at < 0 && len(served) > 1:
-		return about, fmt.Errorf("%s: it serves %s: want the name of one of them", p.URL, all)
+		return about, usererr.New("the server at %s lists no model in /v1/models", p.URL).
+			Remedy("Load a model, or wait until the workers behind a gateway are ready.")
+	case at < 0 && (p.Model != "" || len(served) > 1):
+		return about, p.modelError(served)
 	}
 	entry := list.Data[max(at, 0)]
 	c.Model = entry.ID

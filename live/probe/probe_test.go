@@ -107,7 +107,9 @@ func TestAMissingKeyIsNamedAndAWrongOneHidden(t *testing.T) {
 		client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }, Secrets: []string{key}})
 		defer client.Close()
 		_, err := (&probe.Prober{Client: client, URL: "http://server"}).Ask(context.Background())
-		if want := "http://server/v1/models: status 401: wrong key: *************: want a valid API key (REPRISE_API_KEY)"; err == nil || err.Error() != want {
+		want := "the server at http://server needs a valid API key: it answers /v1/models with status 401 (wrong key: *************).\n" +
+			"  Put the key into the environment: export REPRISE_API_KEY=KEY"
+		if err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	})

@@ -184,7 +184,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 		if a.Failure == nil || a.Failure.Error() != "server_refused: 307: moved to http://other/" {
 			t.Errorf("failure %v", a.Failure)
 		}
-		if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != "status 307: moved to http://other/" {
+		if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != "the page has moved to http://other/ (status 307)" {
 			t.Errorf("error %v", err)
 		}
 	})

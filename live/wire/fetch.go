@@ -49,7 +49,7 @@ func (c *Client) fetch(ctx context.Context, method, url string, header http.Head
 	}
 	defer response.Body.Close()
 	if to := redirectTarget(response); to != "" {
-		return nil, response.StatusCode, fmt.Errorf("status %d: moved to %s", response.StatusCode, to)
+		return nil, response.StatusCode, fmt.Errorf("the page has moved to %s (status %d)", to, response.StatusCode)
 	}
 	text, err = io.ReadAll(io.LimitReader(watched{response.Body, watch}, maxPage))
 	return text, response.StatusCode, err

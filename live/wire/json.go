@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -53,10 +54,7 @@ func unexpected(field string, v gjson.Result, want string) error {
 }
 
 func mismatch(field, found, want string) error {
-	if field != "" {
-		field += ": "
-	}
-	return fmt.Errorf("%sfound %s, expected %s", field, found, want)
+	return fmt.Errorf("%s must be %s, but is a JSON %s", cmp.Or(field, "the response"), want, found)
 }
 
 // excerpt quotes the start of text for an error message.

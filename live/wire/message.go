@@ -52,7 +52,7 @@ func (m *message) read(text []byte) error {
 func (m *message) walk(text []byte) (err error) {
 	*m = message{Choices: m.Choices[:0]}
 	if !jsondepth.OK(text) {
-		return fmt.Errorf("JSON nested deeper than %d levels", jsondepth.Max)
+		return fmt.Errorf("the JSON is nested deeper than %d levels", jsondepth.Max)
 	}
 	if !gjson.ValidBytes(text) {
 		if err := json.Unmarshal(text, new(any)); err != nil {
@@ -112,7 +112,7 @@ func (m *message) choices(list gjson.Result) (err error) {
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
 		if !v.IsObject() {
-			err = unexpected("choices", v, "an object")
+			err = unexpected("each of choices", v, "an object")
 			return false
 		}
 		c := m.next()
@@ -166,7 +166,7 @@ func (c *choice) ids(list gjson.Result) (err error) {
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
 		if v.Type != gjson.Number || v.Num != math.Trunc(v.Num) || math.Abs(v.Num) > math.MaxInt32 {
-			err = unexpected("choices.token_ids", v, "a whole number below 2^31")
+			err = unexpected("each of choices.token_ids", v, "a whole number below 2^31")
 			return false
 		}
 		c.TokenIDs = append(c.TokenIDs, int32(v.Num))

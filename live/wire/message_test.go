@@ -59,9 +59,9 @@ func TestImpossibleServerValuesAreDropped(t *testing.T) {
 
 func TestErrorsNameJSONTypes(t *testing.T) {
 	for text, want := range map[string]string{
-		`[]`:             `found array, expected an object in "[]"`,
-		`{"choices":{}}`: `choices: found object, expected a list in "{\"choices\":{}}"`,
-		`{"usage":{"prompt_tokens":99999999999}}`: `usage.prompt_tokens: found number 99999999999, expected a whole number below 2^31 in "{\"usage\":{\"prompt_tokens\":99999999999}}"`,
+		`[]`:             `the response must be an object, but is a JSON array in "[]"`,
+		`{"choices":{}}`: `choices must be a list, but is a JSON object in "{\"choices\":{}}"`,
+		`{"usage":{"prompt_tokens":99999999999}}`: `usage.prompt_tokens must be a whole number below 2^31, but is a JSON number 99999999999 in "{\"usage\":{\"prompt_tokens\":99999999999}}"`,
 		`{"usage":`: `unexpected end of JSON input in "{\"usage\":"`,
 	} {
 		if err := new(message).read([]byte(text)); err == nil || err.Error() != want {
@@ -96,7 +96,7 @@ func TestStreamsWithoutChoicesAreRead(t *testing.T) {
 		"[5 6 7] [{0 1} {1 2}] length 9+3":         {event("5", 1, "null"), event("6,7", 3, done)},
 		"[] [{0 0}] length 9+3":                    {event("", 3, done)},
 		"server_error: 503: out of memory":         {event("5", 1, `{"type":"abort","message":"out of memory","status_code":503}`)},
-		`broken_stream: 200: the response makes no sense: output_ids: found "1.5", expected a whole number below 2^31`: {event("1.5", 1, done)},
+		`broken_stream: 200: the response makes no sense: output_ids must hold whole numbers below 2^31, but holds "1.5"`: {event("1.5", 1, done)},
 	} {
 		a, got := &Answer{Status: 200}, ""
 		for i, text := range events {

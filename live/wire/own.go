@@ -60,7 +60,7 @@ func (a *Answer) takeLast(list string, n int, atMs float64) error {
 	for text := range strings.SplitSeq(list[from+1:], ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil {
-			return fmt.Errorf("%w: %w", errMalformed, mismatch("output_ids", excerpt([]byte(text)), "a whole number below 2^31"))
+			return fmt.Errorf("%w: output_ids must hold whole numbers below 2^31, but holds %s", errMalformed, excerpt([]byte(text)))
 		}
 		a.IDs = append(a.IDs, int32(id))
 	}

@@ -52,7 +52,7 @@ type union[T any] struct {
 	list []T
 }
 
-var errUnion = errors.New("want a string or a list of objects")
+var errUnion = errors.New("each input, system, content or output must be a string or a list of objects")
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (u *union[T]) UnmarshalJSON(raw []byte) error {

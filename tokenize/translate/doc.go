@@ -26,7 +26,7 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Field + e.Reason }
 
-// fieldError returns an [Error]. format directly follows the field name, so it starts with ":" or
+// fieldError returns an [Error]. format directly follows the field name, so it starts with a space, a colon or
 // an index.
 func fieldError(field, format string, args ...any) error {
 	return &Error{field, fmt.Sprintf(format, args...)}

@@ -83,7 +83,7 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 		turns = append([]turn{{Role: "system", Content: system}}, turns...)
 	}
 	if turns == nil {
-		return nil, fieldError("messages", ": want at least one message")
+		return nil, fieldError("messages", " must hold at least one message")
 	}
 	tools, err := q.functions()
 	if err != nil {
@@ -113,7 +113,7 @@ func systemText(content *union[block]) string {
 // user's other content.
 func (m *message) turns() (list []turn, err error) {
 	if m.Role != "user" && m.Role != "assistant" {
-		return nil, fmt.Errorf("role: %q: want user, assistant or system", m.Role)
+		return nil, fmt.Errorf("role must be user, assistant or system, but is %q", m.Role)
 	}
 	own := turn{Role: m.Role}
 	if m.Content.text != nil {
@@ -143,7 +143,7 @@ func (m *message) turns() (list []turn, err error) {
 			}
 			list = append(list, turn{Role: "tool", Content: text, Answers: b.Answers})
 		default:
-			return nil, fmt.Errorf("content: a block of type %q with role %s: want text", b.Type, m.Role)
+			return nil, fmt.Errorf("content has a block of type %q, which the role %s does not support here; send it as text", b.Type, m.Role)
 		}
 	}
 	switch len(parts) {
@@ -166,7 +166,7 @@ func (b *block) result() (string, error) {
 	}
 	for _, part := range b.Content.list {
 		if part.Type != "text" {
-			return "", fmt.Errorf("content: a block of type %s in a tool result: want text", part.Type)
+			return "", fmt.Errorf("a tool result has a block of type %s, but only text is supported", part.Type)
 		}
 	}
 	return join(b.Content.list, "\n", func(part *block) string { return part.Text }), nil
@@ -185,7 +185,7 @@ func (q *Messages) functions() (list []tool, err error) {
 	for _, t := range q.Tools {
 		var schema map[string]json.RawMessage
 		if json.Unmarshal(t.Schema, &schema) != nil || schema == nil {
-			return nil, fieldError("tools", ": %s: input_schema: want an object", t.Name)
+			return nil, fieldError("tools", ": the input_schema of %s must be an object", t.Name)
 		}
 		if _, ok := schema["type"]; !ok {
 			t.Schema = withType(t.Schema, len(schema) == 0)

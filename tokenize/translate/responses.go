@@ -53,11 +53,11 @@ func (q *Responses) Chat() (*Chat, error) {
 	}
 	if n := len(input.list); n > 0 {
 		if s := input.list[n-1].Status; s == "in_progress" || s == "incomplete" {
-			return nil, fieldError("input", "[%d]: status: %s: an output cannot be continued", n-1, s)
+			return nil, fieldError("input", "[%d] has the status %s, but an output cannot be continued", n-1, s)
 		}
 	}
 	if list == nil {
-		return nil, fieldError("input", ": want at least one message")
+		return nil, fieldError("input", " must hold at least one message")
 	}
 	tools, err := functions(nil, "", q.Tools)
 	if err != nil {
@@ -88,7 +88,7 @@ func (it *item) turn() (t turn, err error) {
 	switch it.Type {
 	case "", "message":
 		if it.Role == "" {
-			return t, errors.New("role: want a name")
+			return t, errors.New("the message has no role")
 		}
 		t = turn{Role: it.Role}
 		t.Content, err = text(&it.Content)
@@ -114,7 +114,7 @@ func (it *item) turn() (t turn, err error) {
 		t = turn{Role: "tool", Answers: it.CallID}
 		t.Content, err = text(&it.Output)
 	default:
-		err = fmt.Errorf("type: %s: want messages, function calls or their outputs", it.Type)
+		err = fmt.Errorf("the item has the type %s, but only messages, function calls and their outputs are supported", it.Type)
 	}
 	return t, err
 }
@@ -134,7 +134,7 @@ func text(content *union[textPart]) (any, error) {
 		switch p.Type {
 		case "text", "input_text", "output_text":
 		default:
-			return nil, fmt.Errorf("content: a part of type %s: want text", p.Type)
+			return nil, fmt.Errorf("content has a part of type %s, but only text is supported", p.Type)
 		}
 		parts[i] = textPart{"text", p.Text}
 	}
@@ -170,7 +170,7 @@ func functions(list []tool, namespace string, tools []responsesTool) ([]tool, er
 				return nil, err
 			}
 		case t.Type == "custom" && t.Format.Type == "grammar":
-			return nil, fieldError("tools", ": %s: format: custom tools with a grammar are not supported", t.Name)
+			return nil, fieldError("tools", ": the custom tool %s has a grammar as its format, which is not supported", t.Name)
 		case t.Type == "custom" && namespace == "":
 			list = append(list, tool{"function", definition{name, t.Description, json.RawMessage(freeform), nil}})
 		case t.Type == "function":

@@ -91,19 +91,19 @@ func TestSystemMessagesMoveToTheFront(t *testing.T) {
 
 func TestUnsupportedContentIsRejected(t *testing.T) {
 	for _, c := range []struct{ api, body, want string }{
-		{"messages", `{"messages":[]}`, "messages: want at least one"},
+		{"messages", `{"messages":[]}`, "messages must hold at least one"},
 		{"messages", `{"messages":[{"role":"tool","content":"x"}]}`, "messages[0]: role: \"tool\""},
-		{"messages", `{"messages":[{"role":"user","content":[{"type":"image"}]}]}`, "messages[0]: content: a block of type \"image\""},
-		{"messages", `{"messages":[{"role":"user","content":[{"type":"tool_result","content":[{"type":"image"}]}]}]}`, "type image in a tool result"},
-		{"messages", `{"messages":[{"role":"user","content":"x"}],"tools":[{"type":"web_search_20250305","name":"w"}]}`, "tools: w: input_schema"},
-		{"messages", `{"messages":[{"role":"user","content":5}]}`, "want a string or a list"},
-		{"responses", `{}`, "input: want at least one"},
-		{"responses", `{"input":[{"type":"message"}]}`, "input[0]: role"},
-		{"responses", `{"input":[{"role":"user","content":[{"type":"input_image"}]}]}`, "input[0]: content: a part of type input_image"},
-		{"responses", `{"input":[{"type":"computer_call"}]}`, "input[0]: type: computer_call"},
+		{"messages", `{"messages":[{"role":"user","content":[{"type":"image"}]}]}`, "messages[0]: content has a block of type \"image\""},
+		{"messages", `{"messages":[{"role":"user","content":[{"type":"tool_result","content":[{"type":"image"}]}]}]}`, "a tool result has a block of type image"},
+		{"messages", `{"messages":[{"role":"user","content":"x"}],"tools":[{"type":"web_search_20250305","name":"w"}]}`, "tools: the input_schema of w"},
+		{"messages", `{"messages":[{"role":"user","content":5}]}`, "must be a string or a list"},
+		{"responses", `{}`, "input must hold at least one"},
+		{"responses", `{"input":[{"type":"message"}]}`, "input[0]: the message has no role"},
+		{"responses", `{"input":[{"role":"user","content":[{"type":"input_image"}]}]}`, "input[0]: content has a part of type input_image"},
+		{"responses", `{"input":[{"type":"computer_call"}]}`, "input[0]: the item has the type computer_call"},
 		{"responses", `{"input":[{"type":"reasoning","encrypted_content":"x"}]}`, "encrypted_content"},
 		{"responses", `{"input":[{"type":"message","role":"assistant","status":"incomplete","content":"x"}]}`, "cannot be continued"},
-		{"responses", `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, "tools: p: format"},
+		{"responses", `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, "tools: the custom tool p has a grammar"},
 	} {
 		if _, err := asChat(c.api, []byte(c.body)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.body, err, c.want)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -87,9 +88,9 @@ func (g *bucketRouter) decide(d *routing.Decision) (c routing.BucketChoice, err 
 	}
 	switch n := len(g.message.Buckets); {
 	case a.Bucket == nil:
-		err = fmt.Errorf("chose no bucket: want an id from 0 to %d", n-1)
+		err = usererr.New("chose no bucket").Remedy(`Set "bucket" to an id from 0 to %d.`, n-1)
 	case *a.Bucket < 0 || *a.Bucket >= n:
-		err = fmt.Errorf("chose bucket %d: want an id from 0 to %d", *a.Bucket, n-1)
+		err = usererr.New("chose bucket %d, but the ids go from 0 to %d", *a.Bucket, n-1)
 	default:
 		err = a.record(n, func(i int, score float64) { d.ScoreBucket(int32(i), score) })
 	}

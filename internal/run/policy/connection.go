@@ -15,13 +15,17 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 const (
 	maxLine   = 1 << 22 // bytes of an answer
 	keptBytes = 4096    // how much error output is kept for a message
 )
+
+const printOnlyAnswers = "Print each answer as one JSON object on a line, and all other output on standard error."
 
 // connection is a started program. It ends with fail or close.
 type connection struct {
@@ -85,9 +89,10 @@ func (c *connection) call(message, answer any) error {
 	_, unwritten := errors.AsType[*os.PathError](err)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("did not answer within %v: it must end each answer with a newline and flush it; --policy-timeout gives it longer", c.timeout)
+		return usererr.New("did not answer within %v", c.timeout).
+			Remedy("End each answer with a newline and flush it, or give the program longer with --policy-timeout.")
 	case errors.Is(err, bufio.ErrBufferFull):
-		return fmt.Errorf("answered with a line of more than %d bytes", maxLine)
+		return fmt.Errorf("answered with a line of more than %s bytes", human.Count(maxLine))
 	case errors.Is(err, io.EOF) || unwritten:
 		return c.ended()
 	case err != nil:
@@ -95,10 +100,10 @@ func (c *connection) call(message, answer any) error {
 	}
 	err = jsonfield.Unmarshal(line, answer)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return fmt.Errorf("answered %s: %s has the wrong type", excerpt(line), wrong.Field)
+		return fmt.Errorf("answered %s, in which %s has the wrong type", excerpt(line), wrong.Field)
 	}
 	if err != nil {
-		return fmt.Errorf("answered %s: want one JSON object on a line, and all other output on standard error", excerpt(line))
+		return usererr.New("answered %s, which is not a JSON object", excerpt(line)).Remedy(printOnlyAnswers)
 	}
 	return nil
 }
@@ -125,10 +130,11 @@ func (c *connection) await() bool {
 func (c *connection) fail(err error) error {
 	c.release()
 	<-c.exited
+	failure := usererr.New("the policy program %w", err)
 	if said := c.said.String(); said != "" {
-		return fmt.Errorf("the policy program %w\nIts error output:\n%s", err, said)
+		return fmt.Errorf("%w\nIts error output:\n%s", failure, said)
 	}
-	return fmt.Errorf("the policy program %w", err)
+	return failure
 }
 
 // close ends the program's input and waits for its exit. A surplus line is an error, because it may
@@ -139,7 +145,7 @@ func (c *connection) close() error {
 	surplus, err := c.answers.ReadSlice('\n')
 	switch {
 	case len(surplus) > 0:
-		return c.fail(fmt.Errorf("wrote more lines than answers, such as %s: want all other output on standard error", excerpt(surplus)))
+		return c.fail(usererr.New("wrote more lines than answers, such as %s", excerpt(surplus)).Remedy(printOnlyAnswers))
 	case errors.Is(err, os.ErrDeadlineExceeded) || !c.await():
 		return c.fail(fmt.Errorf("did not exit within %v after the end of its input", c.timeout))
 	case c.exit != nil && !errors.Is(c.exit, exec.ErrWaitDelay):

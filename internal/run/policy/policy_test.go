@@ -27,11 +27,11 @@ func saying(answer string) string { return answering("echo '" + answer + "'; rea
 func TestADeclarationIsChecked(t *testing.T) {
 	declaring := func(rest string) string { return `read l; echo '{"protocol":1,"roles":["router"],` + rest + `}'` }
 	for command, want := range map[string]string{
-		"echo broken >&2; exit 3":                                         "ended without an answer (exit status 3)\nIts error output:\nbroken",
-		"read l; echo hello":                                              "answered 'hello': want one JSON object",
-		`read l; echo '{"protocol":2}'`:                                   "answered with protocol 2: want 1",
+		"echo broken >&2; exit 3":                                         "ended without an answer (exit status 3).\nIts error output:\nbroken",
+		"read l; echo hello":                                              "answered 'hello', which is not a JSON object",
+		`read l; echo '{"protocol":2}'`:                                   "answered with protocol 2, but Reprise speaks protocol 1",
 		`read l; echo '{"protocol":1}'`:                                   "declared no roles",
-		declaring(`"needs":["prefix"]`):                                   `declared the need "prefix": want one of events,`,
+		declaring(`"needs":["prefix"]`):                                   "declared the need \"prefix\", which is unknown.\n  Use events,",
 		declaring(`"keys":[{"name":"a.b","type":"text","default":""}]`):   `declared the key "a.b"`,
 		declaring(`"keys":[{"name":"a","type":"integer","default":0.5}]`): "default of a as '0.5'",
 		declaring(`"keys":[{"name":"a","type":"list","default":[]}]`):     `type of a as "list"`,
@@ -62,19 +62,19 @@ var decisions = map[string]func(*Process) error{
 
 func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 	for _, c := range []struct{ role, command, want string }{
-		{Router, answering("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1)\nIts error output:\noops"},
-		{Router, saying(`{"instance":1}`), "chose instance 1: want the id of an offered instance (0, 2)"},
+		{Router, answering("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1).\nIts error output:\noops"},
+		{Router, saying(`{"instance":1}`), "chose instance 1, which is not the id of an offered instance (0, 2)"},
 		{Router, saying(`{"instance":4294967296}`), "chose instance 4294967296"},
 		{Router, saying(`{"instnace":0}`), "chose no instance"},
 		{Router, saying(`{"instance":"0"}`), "instance has the wrong type"},
-		{Router, saying(`{"instance":0,"scores":[1]}`), "gave 1 scores: want one for each of the 2"},
+		{Router, saying(`{"instance":0,"scores":[1]}`), "gave 1 score for 2 candidates"},
 		{Router, saying(`{"instance":0,"delay_ms":-1}`), "gave delay_ms -1"},
 		{Router, saying(`{"hold":true}`), `has not declared the need "hold"`},
 		{Router, saying(`{"instance":0,"priority":1}`), `has not declared the need "priority"`},
 		{Router, saying(`{"ask":"block_keys","of":1}`), `has not declared the need "keys"`},
 		{Router, answering(`echo '{"instance":0}'; echo '{"instance":2}'`), "wrote more lines than answers"},
 		{Router, answering(`echo '{"instance":0}'; exit 4`), "failed after its last answer (exit status 4)"},
-		{BucketRouter, saying(`{"bucket":1}`), "routing r7: the policy program chose bucket 1: want an id from 0 to 0"},
+		{BucketRouter, saying(`{"bucket":1}`), "routing r7: the policy program chose bucket 1, but the ids go from 0 to 0"},
 		{Scaler, saying(`{"target":-1}`), "at 5 ms: the policy program gave the target -1"},
 		{Scaler, saying(`{"target":1,"reason":"a,b"}`), `gave the reason "a,b"`},
 	} {

@@ -4,17 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"reflect"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -45,6 +43,8 @@ var keyTypes = map[string]reflect.Type{
 
 // word matches the names of keys, and the reasons of a scaler.
 var word = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
+
+const useOneWord = "Use up to 64 letters, digits and underscores, beginning with a letter."
 
 // Program is a command that has answered the greeting. It is not modified afterwards.
 type Program struct {
@@ -114,11 +114,12 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 // check validates the declaration and reads its keys.
 func (p *Program) check() (err error) {
 	if p.Protocol != protocol {
-		return fmt.Errorf("answered with protocol %d: want %d", p.Protocol, protocol)
+		return usererr.New("answered with protocol %d, but Reprise speaks protocol %d", p.Protocol, protocol).
+			Remedy(`Put "protocol": %d into the answer to hello.`, protocol)
 	}
 	roles := []string{Router, BucketRouter, Scaler}
 	if len(p.Roles) == 0 {
-		return errors.New("declared no roles: want any of " + strings.Join(roles, ", "))
+		return usererr.New("declared no roles").Remedy(`List %s under "roles" in the answer to hello.`, usererr.Or(roles))
 	}
 	if err := cmp.Or(known("role", roles, p.Roles...), known("need", slices.Sorted(maps.Keys(needs)), p.declaration.Needs...)); err != nil {
 		return err
@@ -130,7 +131,7 @@ func (p *Program) check() (err error) {
 func known(what string, choices []string, values ...string) error {
 	for _, v := range values {
 		if !slices.Contains(choices, v) {
-			return fmt.Errorf("declared the %s %q: want one of %s", what, v, strings.Join(choices, ", "))
+			return usererr.New("declared the %s %q, which is unknown", what, v).Remedy("Use %s.", usererr.Or(choices))
 		}
 	}
 	return nil
@@ -139,15 +140,18 @@ func known(what string, choices []string, values ...string) error {
 // parametersOf checks the declared keys, and returns them with their defaults.
 func parametersOf(keys []key) (list []parameter.Parameter, err error) {
 	for _, k := range keys {
-		if !word.MatchString(k.Name) || parameter.Find(list, k.Name) != nil {
-			return nil, fmt.Errorf("declared the key %q: want a name of its own, of letters, digits and underscores", k.Name)
+		if !word.MatchString(k.Name) {
+			return nil, usererr.New("declared the key %q, which is not a valid name", k.Name).Remedy(useOneWord)
+		}
+		if parameter.Find(list, k.Name) != nil {
+			return nil, usererr.New("declared the key %q twice", k.Name).Remedy("Give each key a name of its own.")
 		}
 		if err := known("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
 			return nil, err
 		}
 		value := reflect.New(keyTypes[k.Type])
 		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
-			return nil, fmt.Errorf("declared the default of %s as %s: want a value of the type %s", k.Name, excerpt(k.Default), k.Type)
+			return nil, usererr.New("declared the default of %s as %s, which is not of the type %s", k.Name, excerpt(k.Default), k.Type)
 		}
 		list = append(list, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
 	}

@@ -1,12 +1,12 @@
 package policy
 
 import (
-	"errors"
 	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -120,15 +120,15 @@ func (q *queue) Release(v routing.View, nowMs float64) ([]routing.Choice, error)
 // carryOut checks an answer, takes its requests from the queue and sets the timer.
 func (q *queue) carryOut(a *released) (choices []routing.Choice, err error) {
 	if a.Release == nil {
-		return nil, errors.New("gave no release: want a list, which may be empty")
+		return nil, usererr.New("gave no release").Remedy(`Set "release" to a list, which may be empty.`)
 	}
 	for _, one := range a.Release {
 		if one.Row == nil {
-			return nil, errors.New("released no row: want that of a held request")
+			return nil, usererr.New("released no row").Remedy(`Set "row" in each release to that of a held request.`)
 		}
 		d, held := q.held[*one.Row]
 		if !held {
-			return nil, fmt.Errorf("released row %d: want a request that it holds in this pool", *one.Row)
+			return nil, usererr.New("released row %d, which it does not hold in this pool", *one.Row)
 		}
 		c, err := q.accept(&one.choice, *one.Row, d)
 		if err != nil {
@@ -141,7 +141,8 @@ func (q *queue) carryOut(a *released) (choices []routing.Choice, err error) {
 		return choices, nil
 	}
 	if *a.WakeMs > q.nowMs+maxSleepMs {
-		return nil, fmt.Errorf("gave wake_ms %v: want a time on the clock of time_ms, at most a day ahead", *a.WakeMs)
+		return nil, usererr.New("gave wake_ms %v, which is more than a day ahead", *a.WakeMs).
+			Remedy("Give a time on the clock of time_ms.")
 	}
 	q.wake(max(*a.WakeMs, q.nowMs+minSleepMs))
 	return choices, nil
@@ -149,8 +150,8 @@ func (q *queue) carryOut(a *released) (choices []routing.Choice, err error) {
 
 // DeadEnd is the error of a run in which only held requests are left, and no timer.
 func DeadEnd(held int) error {
-	return fmt.Errorf("dead end: the router holds %s, and nothing more can happen: want it to release them, or to name a time to wake it",
-		human.Plural(held, "request"))
+	return usererr.New("the run is at a dead end: the router holds %s, and nothing more can happen", human.Plural(held, "request")).
+		Remedy("Let the router release them, or name a time to wake it.")
 }
 
 // Watchdog ends a run that only a router's timer keeps alive. The zero value is ready.
@@ -173,6 +174,7 @@ func (w *Watchdog) Check(stalled int, nowMs float64) error {
 }
 
 func errStalled(held int) error {
-	return fmt.Errorf("dead end: the router holds %s, and has been woken for a minute without releasing any while nothing else can happen: "+
-		"want it to name the time at which it will release one", human.Plural(held, "request"))
+	return usererr.New("the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any "+
+		"while nothing else can happen", human.Plural(held, "request")).
+		Remedy("Let the router name the time at which it will release one.")
 }

@@ -69,12 +69,12 @@ func TestAnInvalidReleaseIsNamed(t *testing.T) {
 	for answer, want := range map[string]string{
 		`{"instance":0}`:                                              "gave no release",
 		`{"release":[{"instance":0}]}`:                                "released no row",
-		`{"release":[{"row":2,"instance":0}]}`:                        "released row 2: want a request that it holds",
+		`{"release":[{"row":2,"instance":0}]}`:                        "released row 2, which it does not hold",
 		`{"release":[{"row":0,"instance":0},{"row":0,"instance":0}]}`: "released row 0",
 		`{"release":[{"row":0,"instance":2}]}`:                        "chose instance 2",
 		`{"release":[{"row":0,"instance":0,"priority":2147483648}]}`:  "gave the priority 2147483648",
 		`{"release":[{"row":0,"instance":0,"priority":0.5}]}`:         "priority has the wrong type",
-		`{"release":[],"wake_ms":1.7e12}`:                             "at most a day ahead",
+		`{"release":[],"wake_ms":1.7e12}`:                             "more than a day ahead",
 	} {
 		if _, err := holding(t, Pool{}, answer).Release(twoInstances, 5); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", answer, err, want)

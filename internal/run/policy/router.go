@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -69,7 +71,8 @@ type verdict struct {
 // record checks that there is a score for each of n candidates, if there are any, and logs them.
 func (v *verdict) record(n int, log func(candidate int, score float64)) error {
 	if v.Scores != nil && len(v.Scores) != n {
-		return fmt.Errorf("gave %d scores: want one for each of the %d candidates", len(v.Scores), n)
+		return usererr.New("gave %s for %s", human.Plural(len(v.Scores), "score"), human.Plural(n, "candidate")).
+			Remedy("Give one score for each candidate, or remove the scores.")
 	}
 	for i, score := range v.Scores {
 		if score != nil {
@@ -167,7 +170,8 @@ func (l *placement) settle(a *placed, r *routing.Request) (c routing.Choice, err
 	case !l.process.program.declares("hold"):
 		err = errors.New(`held the request, but has not declared the need "hold"`)
 	case a.Instance != nil || a.Priority != nil || a.DelayMs != 0:
-		err = errors.New("held the request and gave an instance, a priority or a delay: want those when it releases the request")
+		err = usererr.New("held the request and gave an instance, a priority or a delay").
+			Remedy("Give those when the program releases the request.")
 	}
 	if err != nil {
 		return c, l.process.fail(err)
@@ -239,16 +243,16 @@ func (l *placement) decide(r *routing.Request, v routing.View) (*placed, error) 
 func (l *placement) accept(a *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
 	switch {
 	case a.Instance == nil:
-		return c, errors.New("chose no instance: want " + l.candidates())
+		return c, usererr.New("chose no instance").Remedy(`Set "instance" to %s.`, l.candidates())
 	case !l.offers(int64(*a.Instance)):
-		return c, fmt.Errorf("chose instance %d: want %s", *a.Instance, l.candidates())
+		return c, usererr.New("chose instance %d, which is not %s", *a.Instance, l.candidates())
 	case a.DelayMs < 0 || a.DelayMs > maxDelayMs:
-		return c, fmt.Errorf("gave delay_ms %v: want a time from 0 to %v", a.DelayMs, maxDelayMs)
+		return c, usererr.New("gave delay_ms %v, but it must be from 0 to %s", a.DelayMs, human.Count(maxDelayMs))
 	case a.Priority == nil:
 	case !l.process.program.Prioritizes():
 		return c, errors.New(`gave a priority, but has not declared the need "priority"`)
 	case *a.Priority < -math.MaxInt32 || *a.Priority > math.MaxInt32:
-		return c, fmt.Errorf("gave the priority %d: want a whole number from -%d to %[2]d", *a.Priority, math.MaxInt32)
+		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s", *a.Priority, human.Count(math.MaxInt32))
 	default:
 		priority := int32(*a.Priority)
 		if d != nil {
@@ -288,18 +292,19 @@ var questions = map[string]string{"block_keys": "keys", "resident_tokens": "prob
 func (l *placement) lookUp(ask string, of int64, r *routing.Request, v routing.View) (any, error) {
 	switch need, ok := questions[ask]; {
 	case !ok:
-		return nil, fmt.Errorf("asked for %q: want block_keys, resident_tokens, prefill_ms or remote_ms", ask)
+		return nil, usererr.New("asked for %q, which is unknown", ask).
+			Remedy("Ask for block_keys, resident_tokens, prefill_ms or remote_ms.")
 	case !l.process.program.declares(need):
 		return nil, fmt.Errorf("asked for %s, but has not declared the need %q", ask, need)
 	case of < 0 || of > math.MaxInt32:
-		return nil, fmt.Errorf("asked for %s of %d: want a number from 0 to %d", ask, of, math.MaxInt32)
+		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s", ask, of, human.Count(math.MaxInt32))
 	}
 	switch ask {
 	case "block_keys":
 		return append([]token.Key{}, v.Keys(int(of))...), nil
 	case "resident_tokens":
 		if !l.offers(of) {
-			return nil, fmt.Errorf("probed instance %d: want %s", of, l.candidates())
+			return nil, usererr.New("probed instance %d, which is not %s", of, l.candidates())
 		}
 		return v.Resident(int(of), r.Prompt), nil
 	case "prefill_ms":

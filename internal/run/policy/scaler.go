@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -10,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // scaler is the program as the scaling policy of one pool.
@@ -61,11 +61,11 @@ func (s *scaler) decide(message any) (target int, err error) {
 	}
 	switch {
 	case a.Target == nil:
-		return 0, s.process.fail(errors.New("gave no target: want a number of instances"))
+		return 0, s.process.fail(usererr.New("gave no target").Remedy(`Set "target" to a number of instances.`))
 	case *a.Target < 0:
-		return 0, s.process.fail(fmt.Errorf("gave the target %d: want a number of instances, at least 0", *a.Target))
+		return 0, s.process.fail(usererr.New("gave the target %d, but a number of instances must be at least 0", *a.Target))
 	case a.Reason != "" && !word.MatchString(a.Reason):
-		return 0, s.process.fail(fmt.Errorf("gave the reason %q: want one word of letters, digits and underscores", a.Reason))
+		return 0, s.process.fail(usererr.New("gave the reason %q, which is not one word", a.Reason).Remedy(useOneWord))
 	}
 	s.reason = a.Reason
 	return *a.Target, nil

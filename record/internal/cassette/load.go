@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 	"github.com/reprise-sim/reprise/trace"
@@ -124,7 +125,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		}
 		r.Status = cmp.Or(r.Status, 200)
 		if r.Status < 200 || r.Status > 999 {
-			return nil, fmt.Errorf("line %d: status: %d: want an HTTP status", line, r.Status)
+			return nil, fmt.Errorf("line %d: %w", line, usererr.Invalid("status", r.Status, "an HTTP status from 200 to 999"))
 		}
 		rows, bySeq[r.Seq] = append(rows, r), r
 		if x.System.Text != nil {

@@ -7,9 +7,10 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Loader reads what a [Journal] leaves on the disk. The journal's entries are outlines, which lack token ids and text,
@@ -33,7 +34,7 @@ var errChanged = errors.New("it has changed")
 // check remembers the first error, and reports whether err is nil.
 func (l *Loader) check(err error) bool {
 	if err != nil && l.err == nil {
-		l.err = fmt.Errorf("reading the journal again: %w", err)
+		l.err = usererr.New("the journal cannot be read a second time: %w", err)
 	}
 	return err == nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -76,9 +77,11 @@ func Read(r io.ReaderAt, reached func(at int64)) (*Journal, error) {
 	case err != nil:
 		return nil, err
 	case j.Start.Schema == Schema && j.Start.Version != Version:
-		return nil, fmt.Errorf("line 1: version %d, expected %d", j.Start.Version, Version)
+		return nil, usererr.New("line 1: the journal has version %d, but this release reads version %d", j.Start.Version, Version).
+			Remedy("Finish it with the release of Reprise that recorded it.")
 	case j.Start.Schema != Schema && !j.verified:
-		return nil, fmt.Errorf("line 1: expected {\"start\":{\"schema\":%q, …", Schema)
+		return nil, usererr.New("the file is not a recorder's journal, whose line 1 begins with {\"start\":{\"schema\":%q", Schema).
+			Remedy("Name the FILE.journal that reprise record left beside its --out FILE.")
 	}
 	j.link()
 	j.Digest = fmt.Sprintf("xxh128:%x", sum.Sum128().Bytes())

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Writer appends entries to a journal and keeps blobs in a second file. When the disk is full, it drops what does not
@@ -48,7 +49,7 @@ func Create(path string, start *Start) (*Writer, error) {
 // Reopen continues the journal j at path, whose recorder has ended, to add lines of ids.
 func Reopen(path string, j *Journal) (*Writer, error) {
 	if j.Running {
-		return nil, fmt.Errorf("%s: is being written by a recorder", path)
+		return nil, usererr.New("%s is being written by a recorder", path).Remedy("Stop that recorder with Ctrl-C, which writes its trace.")
 	}
 	blobs, err := os.Open(BlobPath(path))
 	if err != nil {

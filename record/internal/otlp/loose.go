@@ -2,11 +2,15 @@ package otlp
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // looseSpan is a span in inference-perf's format: ids are arbitrary strings, times are dates, and
@@ -29,7 +33,11 @@ func (t *Telemetry) readLoose(list []byte) error {
 	decoder.UseNumber()
 	var all []looseSpan
 	if err := decoder.Decode(&all); err != nil {
-		return fmt.Errorf("spans: %w, expected a list of objects with trace_id, span_id, start_time, end_time, attributes", err)
+		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			err = usererr.New("%s is a JSON %s", cmp.Or(typeErr.Field, "a value"), typeErr.Value).Wrap(err)
+		}
+		return usererr.New("spans cannot be read: %w", err).
+			Remedy("Write a list of objects with trace_id, span_id, start_time, end_time and attributes.")
 	}
 	for i := range all {
 		span, err := all[i].span()
@@ -45,13 +53,13 @@ func (l *looseSpan) span() (Span, error) {
 	s := Span{Trace: l.Trace, ID: l.ID, Parent: l.Parent, attributes: pcommon.NewMap()}
 	s.Failed = string(l.Status.Code) == "2" || string(l.Status.Code) == `"ERROR"` || string(l.Status.Code) == `"STATUS_CODE_ERROR"`
 	var err error
-	s.StartNs, err = dateNs(l.Start)
+	s.StartNs, err = dateNs("start_time", l.Start)
 	if err != nil {
-		return s, fmt.Errorf("start_time: %w", err)
+		return s, err
 	}
-	s.EndNs, err = dateNs(l.End)
+	s.EndNs, err = dateNs("end_time", l.End)
 	if err != nil && l.End != "" {
-		return s, fmt.Errorf("end_time: %w", err)
+		return s, err
 	}
 	s.endless = s.EndNs < s.StartNs // the end is missing or invalid
 	s.EndNs = max(s.EndNs, s.StartNs)
@@ -64,13 +72,13 @@ func (l *looseSpan) span() (Span, error) {
 }
 
 // dateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.
-func dateNs(date string) (uint64, error) {
+func dateNs(field, date string) (uint64, error) {
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00"} {
 		if at, err := time.Parse(layout, date); err == nil && at.Year() >= 1970 && at.Year() < 2262 {
 			return uint64(at.UnixNano()), nil
 		}
 	}
-	return 0, fmt.Errorf("%q, expected a date such as 2026-02-25T10:00:00.5Z", date)
+	return 0, usererr.Invalid(field, date, "a date such as 2026-02-25T10:00:00.5Z")
 }
 
 // convertNumbers replaces each json.Number in v with an int64 if possible, or else a float64.

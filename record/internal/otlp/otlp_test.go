@@ -248,9 +248,9 @@ func TestInvalidSpanFilesAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"resourceSpans":[]} {"resourceSpans":`: "JSON value 2",
 		`{"resourceSpans":7}`:                    "JSON value 1",
-		`{"resourceLogs":7}`:                     `expected {"resourceLogs":[…]}`,
-		`{"spans":7}`:                            "JSON value 1: spans: ",
-		`{"spans":[{"start_time":"yesterday"}]}`: `JSON value 1: spans[0]: start_time: "yesterday", expected a date`,
+		`{"resourceLogs":7}`:                     `not OTLP of the form {"resourceLogs":[…]}`,
+		`{"spans":7}`:                            "JSON value 1: spans cannot be read: a value is a JSON number",
+		`{"spans":[{"start_time":"yesterday"}]}`: `JSON value 1: spans[0]: start_time must be a date such as 2026-02-25T10:00:00.5Z, but is "yesterday"`,
 		"hello":                                  "neither OTLP/JSON nor protobuf",
 		"\x00\x00\x00\x09\x0a":                   "message 1 is cut off",
 		string(cut[:len(cut)-9]):                 "unpacking gzip",

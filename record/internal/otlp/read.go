@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 
@@ -13,6 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -73,7 +73,7 @@ func (t *Telemetry) readJSON(text []byte) error {
 		if err := decoder.Decode(&one); err == io.EOF {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("JSON value %d, after byte %d: %w", n, decoder.InputOffset(), err)
+			return usererr.New("JSON value %d, after byte %d, cannot be read: %w", n, decoder.InputOffset(), err)
 		}
 		if err := t.readValue(one); err != nil {
 			return fmt.Errorf("JSON value %d: %w", n, err)
@@ -92,23 +92,28 @@ func (t *Telemetry) readValue(text []byte) error {
 	case is.Logs != nil:
 		logs, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs(text)
 		if err != nil {
-			return fmt.Errorf("%w, expected {\"resourceLogs\":[…]}", err)
+			return notOTLP(`the value is not OTLP of the form {"resourceLogs":[…]} (%w)`, err)
 		}
 		t.addLogs(logs)
 	case gjson.GetBytes(text, "data.0.spans").Exists(), gjson.GetBytes(text, "spans.0.operationName").Exists():
-		return errors.New("not OTLP: Jaeger JSON, expected the output of an OTLP file exporter")
+		return notOTLP("the spans are Jaeger JSON, not OTLP")
 	case gjson.GetBytes(text, "context.span_id").Exists(), gjson.GetBytes(text, "SpanContext").Exists():
-		return errors.New("not OTLP: console JSON, expected the output of an OTLP file exporter")
+		return notOTLP("the spans are console JSON, not OTLP")
 	case is.Spans != nil:
 		return t.readLoose(is.Spans)
 	default:
 		spans, err := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces(text)
 		if err != nil {
-			return fmt.Errorf("%w, expected {\"resourceSpans\":[…]}", err)
+			return notOTLP(`the value is not OTLP of the form {"resourceSpans":[…]} (%w)`, err)
 		}
 		t.add(spans)
 	}
 	return nil
+}
+
+// notOTLP is the error for telemetry in another format.
+func notOTLP(format string, args ...any) error {
+	return usererr.New(format, args...).Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
 }
 
 // readFramed parses messages that each follow their length, in four big-endian bytes.
@@ -140,7 +145,7 @@ func (t *Telemetry) readProto(text []byte) error {
 	}
 	logs, noLogs := (&plog.ProtoUnmarshaler{}).UnmarshalLogs(text)
 	if noLogs != nil {
-		return fmt.Errorf("neither OTLP/JSON nor protobuf: %w", err)
+		return notOTLP("the content is neither OTLP/JSON nor protobuf (%w)", err)
 	}
 	t.addLogs(logs)
 	return nil

@@ -19,7 +19,7 @@ type options = map[string]jinja.Value
 // call calls args[0], a macro or a global function.
 func (b *budget) call(args []jinja.Value, o options) (jinja.Value, error) {
 	if !args[0].IsCallable() {
-		panic("a call of an unknown function or method")
+		panic("an unknown function or method is called")
 	}
 	f, args := args[0].AsCallable(), args[1:]
 	switch {
@@ -30,7 +30,7 @@ func (b *budget) call(args []jinja.Value, o options) (jinja.Value, error) {
 	}
 	b.depth--
 	if b.depth < 0 {
-		panic(fmt.Sprintf("recursion deeper than %d macro calls", maxDepth))
+		panic(fmt.Sprintf("the recursion is deeper than %d macro calls", maxDepth))
 	}
 	v, err := f.Fn(args, o)
 	b.depth++
@@ -126,7 +126,7 @@ func (b *budget) growth(name string, e extent, args []jinja.Value, o options) in
 		return times(e.items, len(text(1))+len(b.text(o["d"])))
 	case "indent":
 		if argument(args, 1).IsString() || o["width"].IsString() {
-			panic("indent: want a number of spaces")
+			panic("indent takes a number of spaces, not a string")
 		}
 		args[0] = jinja.NewString(text(0))
 		return times(1+strings.Count(text(0), "\n"), objectBytes+times(max(integer(argument(args, 1)), integer(o["width"])), 1))

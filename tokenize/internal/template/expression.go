@@ -26,7 +26,7 @@ func (r *rewriter) start(body string) {
 	const most = 10_000 // each chained operator becomes a nested call
 	r.tokens = lexer().FindAllString(body, most+1)
 	if len(r.tokens) > most {
-		panic(fmt.Sprintf("a tag of more than %d tokens", most))
+		panic(fmt.Sprintf("a tag has more than %d tokens", most))
 	}
 	if i := slices.IndexFunc(r.tokens, reserved); i >= 0 {
 		panic(r.tokens[i] + " is a reserved name")

@@ -43,20 +43,20 @@ func newBudget() *budget {
 func (b *budget) step(n int) {
 	b.steps -= n
 	if b.steps < 0 {
-		panic(fmt.Sprintf("more than %d steps", maxSteps))
+		panic(fmt.Sprintf("rendering takes more than %d steps", maxSteps))
 	}
 }
 
 func (b *budget) allocate(bytes int) {
 	b.memory -= bytes
 	if b.memory < 0 {
-		panic(fmt.Sprintf("more than %d MiB of memory", maxMemory>>20))
+		panic(fmt.Sprintf("rendering takes more than %d MiB of memory", maxMemory>>20))
 	}
 }
 
 func checkSize(bytes int) int {
 	if bytes > maxSize {
-		panic(fmt.Sprintf("a value of more than %d MiB", maxSize>>20))
+		panic(fmt.Sprintf("a value has more than %d MiB", maxSize>>20))
 	}
 	return bytes
 }

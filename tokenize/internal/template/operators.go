@@ -174,7 +174,7 @@ func pythonRange(args []jinja.Value, _ options) (jinja.Value, error) {
 		args = []jinja.Value{args[0], args[1], jinja.NewInt(1)}
 	}
 	if len(args) != 3 || slices.ContainsFunc(args, func(v jinja.Value) bool { return !v.IsInt() }) || args[2].AsInt() == 0 {
-		panic("range: want one to three integers, and a step other than 0")
+		panic("range takes one to three integers, and a step other than 0")
 	}
 	var items []jinja.Value
 	start := args[0].AsInt()
@@ -183,7 +183,7 @@ func pythonRange(args []jinja.Value, _ options) (jinja.Value, error) {
 	for i := start; by > 0 && i < stop || by < 0 && i > stop; i += by {
 		items = append(items, jinja.NewInt(i))
 		if len(items) > maxRange {
-			panic(fmt.Sprintf("range: more than %d items", maxRange))
+			panic(fmt.Sprintf("a range has more than %d items", maxRange))
 		}
 	}
 	return jinja.NewList(items), nil

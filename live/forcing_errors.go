@@ -1,0 +1,74 @@
+package live
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/probe"
+)
+
+// failedMode is a forcing mode that does not work on a server.
+type failedMode struct {
+	url string
+	way *probe.Way
+}
+
+// note says on one line why the mode does not work, and how to enable it.
+func (f failedMode) note() string {
+	text := fmt.Sprintf("%s: %s: %s", f.url, f.way.Mode.Name(), f.way.Why)
+	if f.way.Advice == "" {
+		return text
+	}
+	return fmt.Sprintf("%s (%s)", text, f.way.Advice)
+}
+
+// remedy is the line of the mode below an error about the server at errorURL.
+func (f failedMode) remedy(errorURL string) string {
+	where := ""
+	if f.url != errorURL {
+		where = " on " + f.url
+	}
+	reason := fmt.Sprintf("The mode %s fails%s (%s)", f.way.Mode.Name(), where, f.way.Why)
+	return human.Join("; ", reason, f.way.Advice) + "."
+}
+
+// forcingError says that the server of the first failure cannot reach a level, and how to enable each failed mode.
+func forcingError(level force.Level, failures []failedMode) *usererr.Error {
+	url := failures[0].url
+	err := usererr.New("the server at %s cannot be forced to repeat %s", url, level)
+
+	for _, f := range failures {
+		err = err.Remedy("%s", f.remedy(url))
+	}
+	return err
+}
+
+// namedModeError is the error for a mode that --force names.
+func namedModeError(f failedMode) error {
+	err := usererr.New("--force %s does not work on the server at %s", f.way.Mode.Name(), f.url).
+		Remedy("%s", f.remedy(f.url)).
+		Remedy("To use the most exact mode that works, remove --force.")
+	return &Unable{err}
+}
+
+// noModeError is the error for servers on which no accepted level works. It offers a weaker level only if that works.
+func (s *Settings) noModeError(servers []*probe.Capabilities, level force.Level, failures []failedMode) error {
+	works := func(l force.Level) bool {
+		modes, _ := modesAt(servers, l)
+		return modes != nil
+	}
+
+	err := forcingError(level, failures)
+	switch {
+	case s.Experts == ExpertsExact: // experts need every token
+	case works(force.Lengths) || works(force.Texts):
+		err = err.Remedy("To replay on the server as it is, force only the output lengths: --tokens length")
+	case works(force.Floating):
+		err = err.Remedy("To replay on the server as it is, let the model choose the output lengths: --tokens none")
+	default:
+		err = err.Remedy("Check that the server answers POST /v1/completions for this model.")
+	}
+	return &Unable{err}
+}
