@@ -15,7 +15,7 @@ func TestResumeReadsResavedTasks(t *testing.T) {
 	dir := t.TempDir()
 	for text, want := range map[string]string{
 		header + "'=a;WAHR;2;0;1.234,5;7;0;9;4;\r\n;;;\r\n": "1 =a true 1234.5 -1",
-		header + "a;true;2;0;late;7;0;9;4;\r\n":             `tasks.csv:2: end_ms must be a finite number, but is "late".`,
+		header + "a;true;2;0;late;7;0;9;4;\r\n":             `tasks.csv:2: end_ms must be a finite number or empty, but is "late".`,
 		"task_id,calls\na,2\n":                              "tasks.csv:1: the column complete is missing.",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, rundir.TasksFile), []byte(text), 0o666); err != nil {

@@ -36,8 +36,8 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 func TestPacesAreRejectedWithRecordedTurns(t *testing.T) {
 	for _, c := range []struct{ tools, think, turns, want string }{
 		{PaceExecute, PaceRecorded, workload.TurnsRecorded, "tools=execute cannot be used with arrival.turns=recorded, because calls then start at their recorded times.\n  Remove one of them."},
-		{PaceNone, PaceRecorded, workload.TurnsRecorded, "arrival.tools: none: want recorded with turns: recorded, where calls start at their recorded times"},
-		{PaceRecorded, PaceNone, workload.TurnsRecorded, "arrival.think: none: want recorded with turns: recorded, where calls start at their recorded times"},
+		{PaceNone, PaceRecorded, workload.TurnsRecorded, "arrival.tools cannot be used with arrival.turns recorded, because calls then start at their recorded times.\n  Remove one of them."},
+		{PaceRecorded, PaceNone, workload.TurnsRecorded, "arrival.think cannot be used with arrival.turns recorded, because calls then start at their recorded times.\n  Remove one of them."},
 		{PaceRecorded, PaceRecorded, workload.TurnsRecorded, ""},
 		{PaceExecute, PaceNone, workload.TurnsAfterPrevious, ""},
 	} {

@@ -92,7 +92,7 @@ func TestSystemMessagesMoveToTheFront(t *testing.T) {
 func TestUnsupportedContentIsRejected(t *testing.T) {
 	for _, c := range []struct{ api, body, want string }{
 		{"messages", `{"messages":[]}`, "messages must hold at least one"},
-		{"messages", `{"messages":[{"role":"tool","content":"x"}]}`, "messages[0]: role: \"tool\""},
+		{"messages", `{"messages":[{"role":"tool","content":"x"}]}`, "messages[0]: role must be user, assistant or system, but is \"tool\""},
 		{"messages", `{"messages":[{"role":"user","content":[{"type":"image"}]}]}`, "messages[0]: content has a block of type \"image\""},
 		{"messages", `{"messages":[{"role":"user","content":[{"type":"tool_result","content":[{"type":"image"}]}]}]}`, "a tool result has a block of type image"},
 		{"messages", `{"messages":[{"role":"user","content":"x"}],"tools":[{"type":"web_search_20250305","name":"w"}]}`, "tools: the input_schema of w"},

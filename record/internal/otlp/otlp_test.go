@@ -253,8 +253,8 @@ func TestInvalidSpanFilesAreRejected(t *testing.T) {
 		`{"spans":[{"start_time":"yesterday"}]}`: `JSON value 1: spans[0]: start_time must be a date such as 2026-02-25T10:00:00.5Z, but is "yesterday"`,
 		"hello":                                  "neither OTLP/JSON nor protobuf",
 		"\x00\x00\x00\x09\x0a":                   "message 1 is cut off",
-		string(cut[:len(cut)-9]):                 "unpacking gzip",
-		string(framed(zstandard(inProto)[:12])):  "message 1: unpacking zstd",
+		string(cut[:len(cut)-9]):                 "the gzip data cannot be unpacked",
+		string(framed(zstandard(inProto)[:12])):  "message 1: the zstd data cannot be unpacked",
 	} {
 		if _, err := read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
