@@ -21,12 +21,30 @@ import (
 // isEngineLog reports whether an argument is the log of vLLM or SGLang, without a benchmark's result.
 func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.Alone }
 
+// checkLogIsAlone refuses any other input beside the engine's log that is among the arguments.
+func (f *fitFlags) checkLogIsAlone(args []string) error {
+	if f.logs != nil {
+		return usererr.Conflict("--pass-log", "an engine's log").Remedy("Remove one of them.")
+	}
+	if len(args) == 1 {
+		return nil
+	}
+
+	for _, path := range args {
+		if !isEngineLog(path) {
+			return usererr.Conflict("an engine's log", path).
+				Remedy("Give one of them alone, or put --deployment before the log, so that it describes the measured server.")
+		}
+	}
+	return usererr.New("only one engine's log can be read, but %d were given", len(args)).
+		Remedy("Give one alone, or join the logs of several servers with kubectl logs --prefix")
+}
+
 // openEngineLog reads the log that the arguments name, and what the flags say of its server. It names the flags
 // that a log has no use for.
 func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
-	if len(args) > 1 || f.logs != nil {
-		return nil, nil, nil, usererr.Conflict("an engine's log", "other inputs").
-			Remedy("Give one log alone. To join the logs of several servers, use kubectl logs --prefix")
+	if err := f.checkLogIsAlone(args); err != nil {
+		return nil, nil, nil, err
 	}
 	base, _, err = f.describe(cmd, args)
 	if err != nil {

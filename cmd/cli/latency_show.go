@@ -290,7 +290,8 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 	}
 	if err != nil || n < 1 || m < 0 {
 		return 0, 0, usererr.Invalid(flag, text, "N or N@M in whole numbers, with N at least 1").
-			Remedy("Write --prefill 512@0 for 512 new tokens after 0 cached ones, or --decodes 32@1024 for 32 requests of 1024 tokens.")
+			Remedy("Write --prefill 512@0 for 512 new tokens after 0 cached ones.").
+			Remedy("Write --decodes 32@1024 for 32 requests with a context of 1024 tokens.")
 	}
 	return n, m, nil
 }

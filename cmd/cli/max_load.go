@@ -108,8 +108,10 @@ func loadKeyOf(a *workload.Settings) string {
 // emptyGridError is the [completable] refusal of a sweep that has an SLO but no axis.
 type emptyGridError struct{ loadFlag string }
 
-func (e *emptyGridError) Error() string {
-	return errNothingVaries.Remedy("Or find the highest load that meets the SLO").Error()
+func (e *emptyGridError) Error() string { return e.Message().Error() }
+
+func (e *emptyGridError) Message() *usererr.Error {
+	return errNothingVaries.Remedy("Or find the highest load that meets the SLO.")
 }
 
 func (e *emptyGridError) Completions() []string { return []string{e.loadFlag + " " + sweep.Max} }

@@ -119,7 +119,7 @@ func (f *recordFlags) checkOut() error {
 }
 
 // options validates the flags and converts them to recorder options.
-func (f *recordFlags) options(cmd *cobra.Command) (record.Options, error) {
+func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 	o := record.Options{Journal: f.out + ".journal", Ask: f.ask, IDs: f.ids, Redact: f.redact,
 		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
 		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
@@ -130,12 +130,12 @@ func (f *recordFlags) options(cmd *cobra.Command) (record.Options, error) {
 		return o, usererr.New("another recorder is writing %s", o.Journal).Remedy("Choose another --out.")
 	}
 	if !f.quiet {
-		o.Log = func(line string) { remark(cmd.ErrOrStderr(), line) }
+		o.Log = func(line string) { remark(stderr, line) }
 	}
 	if f.upstream == "" {
 		return o, usererr.Missing("server to record").Remedy("Add its URL, such as --upstream http://localhost:8000")
 	}
-	if err := f.addSources(cmd, &o); err != nil {
+	if err := f.addSources(&o); err != nil {
 		return o, err
 	}
 	if err := f.checkOut(); err != nil {
@@ -150,7 +150,7 @@ func (f *recordFlags) options(cmd *cobra.Command) (record.Options, error) {
 }
 
 // addSources adds the server and the tokenizer to o, if they are given, and validates it.
-func (f *recordFlags) addSources(cmd *cobra.Command, o *record.Options) (err error) {
+func (f *recordFlags) addSources(o *record.Options) (err error) {
 	if f.tokenizer != "" {
 		o.Tokenizer, err = tokenize.Open(f.tokenizer)
 		if err != nil {
@@ -166,12 +166,12 @@ func (f *recordFlags) addSources(cmd *cobra.Command, o *record.Options) (err err
 	if err != nil { // the error quotes parts of the URL
 		return usererr.Invalid("--upstream", human.URL(f.upstream), "a URL such as http://localhost:8000")
 	}
-	return byFlag(cmd.Flags(), o.Validate())
+	return o.Validate()
 }
 
 func (f *recordFlags) run(cmd *cobra.Command) error {
 	stderr := cmd.ErrOrStderr()
-	o, err := f.options(cmd)
+	o, err := f.options(stderr)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	stderr := cmd.ErrOrStderr()
-	if err := f.lookUp(ctx, cmd, journal); err != nil {
+	if err := f.lookUp(ctx, stderr, journal); err != nil {
 		return writingFailed(err)
 	}
 	result, err := f.writeTrace(ctx, stderr, journal, &abort)
@@ -78,13 +78,12 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 }
 
 // lookUp adds missing token ids to a journal, if there is a source for them.
-func (f *recordFlags) lookUp(ctx context.Context, cmd *cobra.Command, journal string) error {
-	stderr := cmd.ErrOrStderr()
+func (f *recordFlags) lookUp(ctx context.Context, stderr io.Writer, journal string) error {
 	if f.upstream == "" && f.tokenizer == "" {
 		return nil
 	}
 	o := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { remark(stderr, line) }}
-	if err := f.addSources(cmd, &o); err != nil {
+	if err := f.addSources(&o); err != nil {
 		return err
 	}
 	header := http.Header{}

@@ -54,13 +54,12 @@ func (f *replayFlags) verdict(r *live.Result) error {
 		}
 		outage = cmp.Or(outage, one.Outage())
 	}
-
-	const remedy = "To exit with 0 all the same, add --allow-unfaithful."
 	switch {
 	case r.Faithful() || f.allow:
 		return nil
 	case outage != nil:
-		return fail(usererr.New("the run is not faithful: %w", outage).Remedy(remedy))
+		return fail(usererr.Of(outage).Remedy("To exit with 0 although the run is not faithful, add --allow-unfaithful."))
 	}
-	return fail(usererr.New("the run is not faithful, because calls failed or differ from the recording").Remedy(remedy))
+	return fail(usererr.New("the run is not faithful, because calls failed or differ from the recording").
+		Remedy("To exit with 0 all the same, add --allow-unfaithful."))
 }

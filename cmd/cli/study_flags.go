@@ -81,20 +81,25 @@ const exampleSLOFlag = "--slo 'ttft<=2s,tpot<=50ms'"
 func addAttain(cmd *cobra.Command, share *float64, of string) {
 	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("attain", "`share` of "+of+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
-		*share, err = parseShare("--attain", text)
+		*share, err = parseShare("--attain", text, "99% or 0.99")
 		return err
 	})
 }
 
+// parseModelError reads the value of --model-error.
+func parseModelError(text string) (float64, error) {
+	return parseShare("--model-error", text, "25% or 0.25")
+}
+
 // parseShare reads the value of a flag: 99%, 99 or 0.99.
-func parseShare(flag, text string) (float64, error) {
+func parseShare(flag, text, example string) (float64, error) {
 	number, percent := strings.CutSuffix(text, "%")
 	share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if percent || share > 1 {
 		share /= 100
 	}
 	if err != nil || !(share > 0 && share <= 1) {
-		return 0, usererr.Invalid(flag, text, "a share above 0 and at most 100%, written like 99% or 0.99")
+		return 0, usererr.Invalid(flag, text, "a share above 0 and at most 100%, such as "+example)
 	}
 	return math.Round(share*1e12) / 1e12, nil // 99.9 ÷ 100 is not 0.999
 }

@@ -166,7 +166,8 @@ type strictSink struct {
 func (s strictSink) Write(t *trace.Task) error {
 	err := s.lossySink.Write(t)
 	if lost := s.LeftOut(); err == nil && len(lost) > 0 {
-		return usererr.New("%s cannot hold %s of the node %q, and %w allows no loss", s.format, lost[0].Reason, s.FirstLoss(), errStrict).
+		return usererr.New("%w allows no loss, but %s cannot hold a part of the node %q (%s)",
+			errStrict, s.format, s.FirstLoss(), lost[0].Reason).
 			Remedy("Choose another --to, or remove --strict to leave that out.")
 	}
 	return err

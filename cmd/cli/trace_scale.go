@@ -94,6 +94,6 @@ func cutFactor(args []string) (factor float64, files []string, err error) {
 			return factor, slices.Concat(args[:i], args[i+1:]), nil
 		}
 	}
-	return 0, nil, usererr.Invalid("the input", strings.Join(args, " "), "a factor above 0 and a trace").
+	return 0, nil, usererr.New("scaling needs a factor above 0 and a trace, but was given %q", strings.Join(args, " ")).
 		Remedy("Give both, as in: reprise trace scale 2 FILE")
 }
