@@ -85,6 +85,14 @@ var errNothingVaries = usererr.New("the sweep has nothing to vary").
 
 // refuseEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
 func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
+	for _, key := range sweep.Searchable {
+		flag := cmd.Flags().Lookup(loadtest.Flag(key))
+		if flag != nil && strings.Contains(flag.Value.String(), ",") {
+			return usererr.Invalid("--"+flag.Name, flag.Value.String(), "one number or max").
+				Remedy("To try several, use --vary %s=%s instead.", flag.Name, flag.Value)
+		}
+	}
+
 	base, err := f.base(cmd, args)
 	if err != nil || base.Written().SLA == nil {
 		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", exampleSLOFlag)

@@ -16,16 +16,16 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 		"ms,x,id\n1.5,y,a\n,y,b":            `"a" [1.5 NaN] [NaN NaN]`,
 		"\ufeffID,ms\r\n\r\n'=a,2\r\n,\r\n": `"=a" [2] [NaN]`,
 		"id,ms\n\"a,\"\"\nb\",3\n":          `"a,\"\nb" [3] [NaN]`,
-		"id,ms\n\"a\nb\",3\nc,fast\n":       `f:4: ms: "fast": want a finite number`,
-		"id,ms\na,NaN\n":                    `f:2: ms: "NaN": want a finite number`,
+		"id,ms\n\"a\nb\",3\nc,fast\n":       `f:4: ms must be a finite number or empty, but is "fast"`,
+		"id,ms\na,NaN\n":                    `f:2: ms must be a finite number or empty, but is "NaN"`,
 		"id,task,ms\na,t,1\nTotal,,1\n":     `"a" [1] [NaN]`,
 		"id,ms\r\nZo\xeb,1\r\n":             `"Zoë" [1] [NaN]`,
-		"id,ms\na\n":                        `f:2: 1 cells: want 2`,
-		"id,ms\n\"a,1\nb,2\n":               `f:2: a stray "`,
+		"id,ms\na\n":                        `f:2: the row has 1 cell, but the header has 2`,
+		"id,ms\n\"a,1\nb,2\n":               `f:2: the row has a quote that does not enclose a whole cell`,
 		"id,ms\ra,1\r":                      `"a" [1] [NaN]`,
 		"sep=;\nId;Ms\n\" a\";1.234,5\n;\n": `" a" [1234.5] [NaN]`,
-		"name;ms\na;1\n":                    `f:1: column id is missing`,
-		"":                                  `f: empty`,
+		"name;ms\na;1\n":                    `f:1: the column id is missing`,
+		"":                                  `f: the file is empty`,
 	} {
 		read, err := readTable(strings.NewReader(text), "f", idAndMs, 0)
 		got := fmt.Sprint(err)
