@@ -441,7 +441,7 @@ func TestAFileIsOpenedWithoutASharedPrefixOnlyIfItIsABenchmarks(t *testing.T) {
 	_, err = Opener(settings)(blocks, false)
 	want.Says(t, "a trace with its own prefixes", err, "prefix")
 	settings.SharedPrefix = 0
-	for asLog, refusal := range map[bool]string{false: "", true: "this is a Mooncake trace"} {
+	for asLog, refusal := range map[bool]string{false: "", true: "belongs to the format mooncake"} {
 		_, err = Opener(settings)(blocks, asLog)
 		want.Says(t, asLog, err, refusal)
 	}

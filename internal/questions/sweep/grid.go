@@ -6,6 +6,7 @@ package sweep
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
@@ -69,7 +70,7 @@ func (g Grid) Check(base *config.Base) error {
 				return err
 			}
 			if labels[v.Label] {
-				return usererr.New("%s has the value %s twice", axis.Name, v.Label).At(axis.At).Remedy("List each value once.")
+				return usererr.New("%s has the value %s twice", subjectOf(axis), v.Label).At(axis.At).Remedy("List each value once.")
 			}
 			labels[v.Label] = true
 			for _, leaf := range changed.Changes(base) {
@@ -155,6 +156,14 @@ func Settings(changed, base *config.Base) study.Object {
 
 const varyOnce = "Vary it in one place, and list all its values there."
 
+// subjectOf names an axis in a message that begins with its place. A flag such as --vary tp=1,2 has named it already.
+func subjectOf(axis *keys.Axis) string {
+	if strings.HasPrefix(axis.At, "--") {
+		return "this setting"
+	}
+	return axis.Name
+}
+
 // checkAxisName refuses an axis with the name of an earlier one, or of a column of the results.
 func (g Grid) checkAxisName(i int) error {
 	axis := &g[i]
@@ -163,7 +172,7 @@ func (g Grid) checkAxisName(i int) error {
 		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
 			Remedy("Choose another name.")
 	case slices.Index(g.Names(), axis.Name) < i:
-		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnce)
+		return usererr.New("%s is varied twice", subjectOf(axis)).At(axis.At).Remedy(varyOnce)
 	}
 	return nil
 }

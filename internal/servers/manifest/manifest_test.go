@@ -216,10 +216,10 @@ func TestLargeFilesAndExpansionsAreRefused(t *testing.T) {
 		variables += fmt.Sprintf("- {name: V%d, value: $(V%d)$(V%[2]d)}\n", i+1, i)
 	}
 	for _, c := range [][2]string{
-		{strings.Repeat("#", MaxSize+1), "more than 4 MiB"},
-		{anchors, "anchors expand too far"},
-		{"kind: A\na: &a {b: *a}", "anchors expand too far"},
-		{variables, "variables expand too far"},
+		{strings.Repeat("#", MaxSize+1), "exceed the limit of 4 MiB"},
+		{anchors, "anchors expand beyond the limit"},
+		{"kind: A\na: &a {b: *a}", "anchors expand beyond the limit"},
+		{variables, "variables expand beyond the limit"},
 		{"kind: A\nc:\n" + strings.Repeat("- args: [vllm]\n", maxContainers+1), "more than 512 containers"},
 	} {
 		if _, err := Read([]File{{"a.yaml", []byte(c[0])}}, ""); err == nil || !strings.Contains(err.Error(), c[1]) {

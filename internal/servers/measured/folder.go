@@ -236,8 +236,8 @@ func usesOf(servers int, gapsMs []float64) []metrics.Use {
 
 // findings names a doubt about the log's times, and the calls that have none.
 func (l *logRows) findings() (found metrics.Findings) {
-	if doubt := l.units.doubt().Text; doubt != "" {
-		found.Add("times_in_doubt", "In the log, %s.", doubt)
+	if doubt := l.units.doubt(); doubt.Text != "" {
+		found.Add("times_in_doubt", "In the log, %s", doubt.Message().OneLine())
 	}
 	if l.untimed > 0 {
 		found.AddAtMost(metrics.WeightOfShare(l.untimed, l.calls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", l.untimed, l.calls)

@@ -2,7 +2,6 @@ package measured
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -239,12 +238,20 @@ var (
 )
 
 // whyUnmeasured returns the error for a trace without measured times. A reader takes those only beside arrivals, so
-// if these are missing, its note on them replaces the general error.
+// if these are missing, the error has its note on them.
 func whyUnmeasured(r *trace.Report, general error) error {
-	if r.Untimed > 0 && len(r.OnArrivals) > 0 {
-		return errors.New(r.OnArrivals[0])
+	notes := r.AllNotes()
+	first := slices.IndexFunc(notes, func(note trace.Note) bool { return note.OnArrivals })
+	if r.Untimed == 0 || first < 0 {
+		return general
 	}
-	return general
+
+	note := notes[first]
+	refusal := usererr.Needs("the log", "each request's arrival time beside its measured times")
+	if note.Advice.Text != "" {
+		return refusal.Advise(note.Advice.Key, "%s", human.Sentence(note.Text))
+	}
+	return refusal.Remedy("%s", human.Sentence(note.Text))
 }
 
 // ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.

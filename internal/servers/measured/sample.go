@@ -101,7 +101,7 @@ func (s *Sample) addUnsimulated() {
 // log.
 func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 	if d := s.timeSet.doubt(); d.Text != "" {
-		summary.Findings.Add("times_in_doubt", "In the log, %s.", d.Text)
+		summary.Findings.Add("times_in_doubt", "In the log, %s", d.Message().OneLine())
 		return
 	}
 	if len(s.simulated) == 0 {
