@@ -34,10 +34,14 @@ func (f failedMode) remedy(errorURL string) string {
 	return human.Join("; ", reason, f.way.Advice) + "."
 }
 
-// forcingError says that the server of the first failure cannot reach a level, and how to enable each failed mode.
+// forcingError says which server cannot reach a level, and how to enable each failed mode. The weakest mode is last.
 func forcingError(level force.Level, failures []failedMode) *usererr.Error {
 	url := failures[0].url
 	err := usererr.New("the server at %s cannot be forced to repeat %s", url, level)
+	if last := failures[len(failures)-1]; last.way.Mode.Level() == force.Floating {
+		url = last.url
+		err = usererr.New("the server at %s fails even a trial call that forces nothing", url)
+	}
 
 	for _, f := range failures {
 		err = err.Remedy("%s", f.remedy(url))

@@ -2,6 +2,7 @@ package live
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -27,5 +28,18 @@ func TestOnlyAWeakerForcingThatWorksIsOffered(t *testing.T) {
 		if !errors.As(err, new(*Unable)) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("with the mode %q: %v, want %q", workingMode, err, want)
 		}
+	}
+}
+
+func TestAServerThatGeneratesNothingIsNotBlamedForItsForcing(t *testing.T) {
+	server := &probe.Capabilities{URL: "http://server"}
+	for _, m := range force.Modes() {
+		server.Ways = append(server.Ways, probe.Way{Mode: m})
+	}
+
+	s := Defaults()
+	_, err := s.strongest([]*probe.Capabilities{server}, force.Tokens)
+	if want := "the server at http://server fails even a trial call"; !strings.HasPrefix(fmt.Sprint(err), want) {
+		t.Errorf("%v, want %q", err, want)
 	}
 }

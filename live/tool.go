@@ -65,7 +65,7 @@ func (s *Settings) checkTools(has map[string]bool) (idle []string, err error) {
 		if name != anyTool && !has[name] {
 			unknown := usererr.Unknown(usererr.This, "tool", name, names)
 			if len(names) == 0 {
-				unknown = usererr.New("%s names the tool %q, but the trace has no tools", usererr.This, name).
+				unknown = usererr.New("%s names the tool %q, but the replayed part of the trace has no tools", usererr.This, name).
 					Remedy("Remove %s and %s.", usererr.This, usererr.Key("tools").To(PaceExecute))
 			}
 			return nil, invalid.Setting("tool-command", name, unknown)

@@ -56,7 +56,12 @@ func (p *Prober) fetchError(err error, status int) error {
 
 // statusError explains a response whose status is not 200.
 func (p *Prober) statusError(path string, status int, body []byte) error {
-	answer := fmt.Sprintf("status %d (%s)", status, p.Client.Reason(body))
+	reason := p.Client.Reason(body)
+	if strings.HasPrefix(http.DetectContentType(body), "text/html") {
+		reason = "an HTML page"
+	}
+	answer := fmt.Sprintf("status %d (%s)", status, reason)
+
 	deniesAccess := status == http.StatusUnauthorized || status == http.StatusForbidden
 	sentKey := p.Header.Get("Authorization") != ""
 

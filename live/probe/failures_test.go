@@ -42,8 +42,9 @@ func TestEachStatusHasItsRemedy(t *testing.T) {
 		http.StatusNotFound:           useAPIServer,
 		http.StatusServiceUnavailable: "once the server is ready",
 	} {
-		if err := p.statusError("/v1/models", status, nil); !strings.Contains(err.Error(), want) {
-			t.Errorf("status %d: %v, want %q", status, err, want)
+		message := p.statusError("/v1/models", status, []byte("<html><body>no</body></html>")).Error()
+		if !strings.Contains(message, want) || !strings.Contains(message, "(an HTML page)") {
+			t.Errorf("status %d: %s, want %q and no markup", status, message, want)
 		}
 	}
 }
