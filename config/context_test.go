@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -100,7 +102,7 @@ func TestARefusedEngineIsOneProblem(t *testing.T) {
 		onEight("vllm", "kimi-k2.5", store+"engine.tensor_parallel_size=1"),
 	} {
 		_, err := config.Load(s)
-		if err == nil || strings.Count(err.Error(), ": want ") != 1 {
+		if problems, _ := errors.AsType[keys.Problems](err); len(problems) != 1 {
 			t.Errorf("%v: %v; want one problem", s.Set, err)
 		}
 	}

@@ -186,8 +186,8 @@ func TestADamagedDescriptionIsRefused(t *testing.T) {
 	path := correctionFor(t, "vllm serve Qwen/Qwen3-8B --max-num-seqs 4")
 	text, _ := os.ReadFile(path)
 	for _, c := range []struct{ old, damaged, want string }{
-		{old: `"engine.max_num_seqs":4`, damaged: `"output.dir":"x"`, want: `mine.json: description: "output.dir": want a key that describes a server`},
-		{old: `"engine.max_num_seqs":4`, damaged: `"engine.max_num_seqs":"x"`, want: `mine.json: engine.max_num_seqs: "x": want a whole number`},
+		{old: `"engine.max_num_seqs":4`, damaged: `"output.dir":"x"`, want: `mine.json is invalid (the key "output.dir" does not describe a server)`},
+		{old: `"engine.max_num_seqs":4`, damaged: `"engine.max_num_seqs":"x"`, want: `mine.json: engine.max_num_seqs must be a whole number, but is "x"`},
 		{old: `"4"]`, damaged: `"x"]`, want: `--max-num-seqs: "x": want a whole number`},
 		{old: `"pools"`, damaged: `"other"`, want: "want one pool"},
 	} {

@@ -218,5 +218,5 @@ func TestWhatIsNotReadOfDynamoIsRefusedWithItsCounterpart(t *testing.T) {
 	expect.Says(t, "a command", err, "--engine trtllm")
 
 	_, err = LoadBase(Sources{Set: []string{"cluster.prefill.engine.num_g2_blocks=9"}})
-	expect.Says(t, "an engine argument", err, "did you mean cluster.cache.l1_blocks?")
+	expect.Says(t, "an engine argument", err, "Did you mean cluster.cache.l1_blocks?")
 }

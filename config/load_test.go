@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -129,12 +130,16 @@ func TestInvalidEnumValuesAreRefused(t *testing.T) {
 			_, err := config.Load(config.Sources{Trace: []string{"t.jsonl"}, Set: set})
 			return err
 		}
-		err := load("bogus")
-		if err == nil || !strings.Contains(err.Error(), k.Path+": bogus: want") {
+		refusesWord := func(err error, word string) bool {
+			refusal := regexp.MustCompile(regexp.QuoteMeta(k.Path) + `( must be|: unknown) .*"` + regexp.QuoteMeta(word) + `"\.`)
+			return err != nil && refusal.MatchString(err.Error())
+		}
+
+		if err := load("bogus"); !refusesWord(err, "bogus") {
 			t.Errorf("%s=bogus: %v", k.Path, err)
 		}
 		for _, word := range k.Enum {
-			if err := load(word); word != routing.Program && err != nil && strings.Contains(err.Error(), k.Path+": "+word) {
+			if err := load(word); word != routing.Program && refusesWord(err, word) {
 				t.Errorf("%s=%s: %v", k.Path, word, err)
 			}
 		}
@@ -156,7 +161,7 @@ func TestReservedKeysAreRefused(t *testing.T) {
 			t.Errorf("%s is built and still among the planned keys", path)
 		}
 		_, err := config.Load(config.Sources{Trace: []string{"t.jsonl"}, Set: []string{path + "=1"}})
-		if err == nil || !strings.Contains(err.Error(), path+": not built yet") {
+		if err == nil || !strings.Contains(err.Error(), path+" is not supported yet") {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -268,13 +273,13 @@ func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
 	file := write(t, t.TempDir(), "s.yaml", "tasks: 5\ninput: {distribution: fixed, valu: 3}\nrate: 5\n")
 	_, err := config.LoadSpec(file, nil, []string{"turns.distribution=fixd"})
 	want := `4 problems in the configuration:
-  F:2:30: input.valu: unknown key, did you mean input.value?
-      keys in input: distribution, max, mean, min, range_ratio, std, value, values, weights
-  F:3:1: rate: unknown key, did you mean arrival.rate?
-      keys at the top: arrival, output, tasks, tokens_per_image and 11 more (see: reprise trace
-      generate --help)
-  F:2:8: input.value: not set: want a value: fixed needs it
-  --set turns.distribution=fixd: turns.distribution: fixd: want one of empirical, exponential, fixed, lognormal, normal, uniform`
+  F:2:30: unknown key "input.valu". Did you mean input.value?
+    Use one of the keys in input: distribution, max, mean, min, range_ratio, std, value, values or weights.
+  F:3:1: unknown key "rate". Did you mean arrival.rate?
+    List the 15 keys at the top level, such as arrival, output, tasks and tokens_per_image: reprise trace generate --help
+  F:2:8: the fixed distribution needs input.value.
+  turns.distribution: unknown distribution "fixd". Did you mean fixed?
+    Use empirical, exponential, fixed, lognormal, normal or uniform.`
 	if got := strings.ReplaceAll(err.Error(), file, "F"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

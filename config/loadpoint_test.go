@@ -200,7 +200,7 @@ func TestLoadPointsThatCannotBeSimulatedAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenLoadPoint(run, other); err == nil || !strings.Contains(err.Error(), "0 of its requests are calls of the trace: want all 250") {
+	if _, err := OpenLoadPoint(run, other); err == nil || !strings.Contains(err.Error(), "completed 250 requests, but 0 calls of the trace match") {
 		t.Error(err)
 	}
 	file := filepath.Join(run, rundir.InfoFile)
@@ -212,7 +212,7 @@ func TestLoadPointsThatCannotBeSimulatedAreRefused(t *testing.T) {
 	if err := os.WriteFile(file, []byte(live), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenLoadPoint(run, nil); err == nil || !strings.Contains(err.Error(), "want a configuration") {
+	if _, err := OpenLoadPoint(run, nil); err == nil || !strings.Contains(err.Error(), "Add a configuration") {
 		t.Error(err)
 	}
 }

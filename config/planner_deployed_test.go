@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestThePlannerOfADeploymentIsJudgedAfterAllArguments(t *testing.T) {
 		ownedGPUs        int
 		warning, refusal string // neither: it is simulated
 	}{
-		{set: wide, warning: "(chat.yaml:6)*max_gpu_budget is 8 by default*at least 16"},
+		{set: wide, warning: "(chat.yaml:6)*max_gpu_budget*at least 16*is 8 by default"},
 		{set: wide + "planner.optimization_target=latency cluster.decode.scaling.startup_ms=9", warning: "max_gpu_budget"},
 		{set: "engine.dp_size=2", warning: "data-parallel ranks"},
 		{config: `"min_endpoint": 3`, warning: "at least 12"},
@@ -67,6 +68,38 @@ func TestThePlannerOfADeploymentIsJudgedAfterAllArguments(t *testing.T) {
 			expect.Equal(t, c, pool.size, 1)
 		}
 	}
+}
+
+func TestTheAdviceOfANoteSurvivesInAStoredRun(t *testing.T) {
+	sources := plannedSources(t, dynamoPair+plannerWith(""), "engine.tensor_parallel_size=8")
+	sources.Out = filepath.Join(t.TempDir(), "run")
+	loadWithAdvice := func(sources Sources) *Config {
+		t.Helper()
+		loaded, err := Load(sources)
+		expect.NoError(t, err)
+
+		hasAdvice := slices.ContainsFunc(loaded.findings(), func(f metrics.Finding) bool { return f.Advice == describeScaling })
+		expect.Equal(t, "advice", hasAdvice, true)
+		return loaded
+	}
+
+	simulation, err := Prepare(context.Background(), loadWithAdvice(sources), Options{})
+	expect.NoError(t, err)
+	_, err = simulation.Run(context.Background())
+	expect.NoError(t, err)
+
+	runFile := filepath.Join(sources.Out, "run.json")
+	stored, err := os.ReadFile(runFile)
+	expect.NoError(t, err)
+
+	// Version 0.10.0 has the advice only in the summary.
+	withoutAdvice := strings.ReplaceAll(string(stored), `"advice"`, `"unknown"`)
+	expect.NoError(t, os.WriteFile(runFile, []byte(withoutAdvice), 0o600))
+	loadWithAdvice(Sources{File: runFile})
+
+	expect.NoError(t, os.WriteFile(runFile, stored, 0o600))
+	expect.NoError(t, os.Remove(filepath.Join(sources.Out, "summary.json")))
+	loadWithAdvice(Sources{File: runFile})
 }
 
 func TestEachPointOfASweepJudgesThePlannerAnew(t *testing.T) {

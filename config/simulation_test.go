@@ -259,7 +259,9 @@ func withoutLines(t *testing.T, dir string) string {
 func TestTraceErrorsLocateTheSetting(t *testing.T) {
 	path := write(t, t.TempDir(), "t.jsonl", strings.Repeat(`{"input_length":5,"output_length":5}`+"\n", 2))
 	_, err := config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}}), config.Options{})
-	want := "--set arrival.mode=trace: arrival.mode: trace: want an arrival timestamp of each task (2 of 2 have none, the first is \"request_1\", line 1), or mode concurrency\n  --rate R or --concurrency N runs a trace without times, and --arrival burst a batch job\n  if each row stands for many requests, leave out the file, and give --input, --output and --rate"
+	want := `arrival.mode: the trace has no arrival time for 2 of its 2 requests (the first is "request_1", line 1).
+  Set the load with --set arrival.rate=2 or --set arrival.concurrency=8, or run a batch job with --set arrival.process=burst.
+  If each row stands for many requests, leave out the file, and give trace.input, trace.output and arrival.rate.`
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

@@ -19,7 +19,7 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 		{"rejected", MaxModelLen, 1, false, false, "rejected caution 1 of 200 *raise engine.max_model_len"},
 		{"rejected", MaxModelLen, 1, false, true, "rejected note"},
 		{"rejected", MaxModelLen, 2, false, true, "rejected caution"},
-		{"unfinished", TimeCap, 3, false, true, "not_completed caution 3 of 300 requests failed or did not finish (time_cap)"},
+		{"unfinished", TimeCap, 3, false, true, "not_completed caution 3 of 300 requests failed or did not finish (the time limit)"},
 		{"unfinished", TimeCap, 3, true, true, ""},
 		{"failed", ServerError, 3, true, true, "see the column reason"},
 		{"unfinished", Interrupted, 3, false, true, "interrupted"},

@@ -80,14 +80,14 @@ func TestSharesClassesAndBoundsForTasksAreValidUpToTheirLimits(t *testing.T) {
 			{E2EMs: huge, Attain: one}, {MakespanMs: huge}, {Slowdown: one}, {Slowdown: huge},
 			classes(ClassSLA{Name: "a", TTFTMs: one}, ClassSLA{Name: "b", TPOTMs: one}),
 		},
-		"e2e_ms":            {{E2EMs: new(0.0)}},
-		"attain":            {{E2EMs: one, Attain: new(0.0)}, {E2EMs: one, Attain: new(1.01)}},
-		"makespan_ms":       {{MakespanMs: new(0.0)}, {MakespanMs: inf}},
-		"slowdown":          {{Slowdown: new(0.99)}, {Slowdown: inf}},
-		"classes.0*no SLO":  {classes(ClassSLA{Name: "a"})},
-		"classes.0.name":    {classes(ClassSLA{E2EMs: one})},
-		"classes.1.name":    {classes(ClassSLA{Name: "a", E2EMs: one}, ClassSLA{Name: "a", E2EMs: one})},
-		"classes.0.tpot_ms": {classes(ClassSLA{Name: "a", TPOTMs: inf})},
+		"e2e_ms":                          {{E2EMs: new(0.0)}},
+		"attain":                          {{E2EMs: one, Attain: new(0.0)}, {E2EMs: one, Attain: new(1.01)}},
+		"makespan_ms":                     {{MakespanMs: new(0.0)}, {MakespanMs: inf}},
+		"slowdown":                        {{Slowdown: new(0.99)}, {Slowdown: inf}},
+		"classes.0 sets no latency limit": {classes(ClassSLA{Name: "a"})},
+		"classes.0.name":                  {classes(ClassSLA{E2EMs: one})},
+		"classes.1.name":                  {classes(ClassSLA{Name: "a", E2EMs: one}, ClassSLA{Name: "a", E2EMs: one})},
+		"classes.0.tpot_ms":               {classes(ClassSLA{Name: "a", TPOTMs: inf})},
 	} {
 		for i, sla := range list {
 			expect.Says(t, i, sla.Validate(), want)

@@ -198,7 +198,7 @@ func TestInconsistentAccountingIsAnError(t *testing.T) {
 		want    string
 	}{
 		{"requests are lost", Run{InTrace: 3}, one, "3 requests in the trace, but 1 offered and 0 not released"},
-		{"unknown reason", Run{}, request{status: Failed, reason: "bad luck: 3"}, `request q (line 3): reason "bad luck"`},
+		{"unknown reason", Run{}, request{status: Failed, reason: "bad luck: 3"}, `request q (line 3): its reason "bad luck"`},
 		{"unknown reason of the driver", Run{NotReleased: map[Reason]int64{"tired": 1}}, one, `reason "tired"`},
 		{"no reason", Run{}, request{status: Failed}, "it is failed without a reason"},
 		{"no such bucket", Run{Uses: []Use{{Bucket: 0}}}, request{bucket: 1, status: Failed, reason: TimeCap}, "bucket 1: there are 1"},

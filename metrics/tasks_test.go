@@ -90,10 +90,10 @@ func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
 		{Window{WarmUp: &WarmUp{Seconds: new(1e12)}}, ""},
 		{Window{Seconds: new(0.0)}, "window_s"},
 		{Window{Seconds: new(2e12)}, "window_s"},
-		{Window{WarmUp: &WarmUp{}}, "tasks or seconds"},
+		{Window{WarmUp: &WarmUp{}}, "a number of tasks or of seconds"},
 		{Window{WarmUp: &WarmUp{Tasks: new(-1)}}, "warm_up.tasks"},
 		{Window{WarmUp: &WarmUp{Seconds: new(-1.0)}}, "warm_up.seconds"},
-		{Window{WarmUp: &WarmUp{Tasks: new(1), Seconds: new(1.0)}}, "not both"},
+		{Window{WarmUp: &WarmUp{Tasks: new(1), Seconds: new(1.0)}}, "warm_up.seconds cannot be used with warm_up.tasks"},
 	} {
 		expect.Says(t, i, c.window.Validate(), c.want)
 	}

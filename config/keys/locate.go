@@ -41,13 +41,20 @@ func (r *Reading) refuse(origin Origin, key string, message *usererr.Error) {
 func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGiven bool, message *usererr.Error) *Problem {
 	namesByKey := map[string]usererr.Name{}
 	message = message.Named(func(mentioned string) usererr.Name {
-		if _, isKnown := namesByKey[mentioned]; !isKnown {
-			namesByKey[mentioned] = name
-			if mentioned != key {
-				namesByKey[mentioned], _ = r.nameOf(mentioned)
-			}
+		mentionedName, isKnown := namesByKey[mentioned]
+		if isKnown {
+			return mentionedName
 		}
-		return namesByKey[mentioned]
+
+		mentionedName = name
+		if mentioned != key {
+			mentionedName, _ = r.nameOf(mentioned)
+		}
+		if origin.Kind != Flag && mentionedName.Place == name.Place { // that place begins the message
+			mentionedName.Place = ""
+		}
+		namesByKey[mentioned] = mentionedName
+		return mentionedName
 	})
 
 	// A key that the statement leaves out stands before it, unless a flag set it, which is in sight on the command line.
@@ -110,14 +117,19 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 	axis, _, hasValues := strings.Cut(argument, "=")
 
 	switch {
-	case origin.Kind == File || !strings.HasPrefix(flag, "--"):
-		name.Place = origin.At
 	case origin.Kind == Server:
 		name.Text, name.Place = nameInServer(origin.At, key)
+	case origin.Kind == File || !strings.HasPrefix(flag, "--"):
+		name.Place = origin.At
 	case isKeyValueFlag(flag):
 		return usererr.Name{Text: name.Text, Setter: flag + " " + typedKey + "="}
 	case flag == "--vary" && hasValues && !isBelow(key, axis) && r.Wrote(key):
 		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
+	case flag == tunable.FlagNamedAfter(key) || flag == "--"+tunable.Of(key).Flag:
+		name.Text = flag
+		if value, _ := Lookup(r.into.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
+			name.Setter = flag + " "
+		}
 	case flag == r.Flags[key] || tunable.StandsFor(flag, key):
 		name.Text = flag
 	default: // the flag only implies the key
@@ -140,11 +152,10 @@ func nameInServer(at, key string) (text, place string) {
 	}
 
 	// A file and its line come first, for editors.
-	place = strings.Join(words, " ")
-	if len(words) > 1 && !strings.HasPrefix(words[1], "-") {
-		place = strings.Replace(strings.Join(words[1:], " "), " --", ": --", 1)
+	if len(words) > 1 && words[0] == "--deployment" {
+		words = words[1:]
 	}
-	return text, place
+	return text, strings.Replace(strings.Join(words, " "), " --", ": --", 1)
 }
 
 // isKeyValueFlag reports whether a flag takes KEY=VALUE, in which the user has typed the key.

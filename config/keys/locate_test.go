@@ -35,6 +35,7 @@ func TestASettingHasTheNameUnderWhichItWasGiven(t *testing.T) {
 		{keys.File, "h:1:2", "garden.trees=1", "h:1:2: garden.trees", "garden.trees (h:1:2)", "h:1:2: garden.trees: ", "--trees 2"},
 		{keys.Varied, "--vary trees=1,3", "garden.trees=1", "--vary trees", "--vary trees", "", "--vary trees=2"},
 		{keys.Server, "--deployment p:3 --n", "garden.trees=1", "p:3: --n", "--n (p:3)", "p:3: --n: ", "--trees 2"},
+		{keys.Server, "s.sh --n", "garden.trees=1", "s.sh: --n", "--n (s.sh)", "s.sh: --n: ", "--trees 2"},
 		{keys.Server, "--server-command --n", "garden.trees=1",
 			"--server-command: --n", "--n (--server-command)", "--server-command: --n: ", "--trees 2"},
 		{keys.Server, "--deployment p:3 --no-n", "garden.trees=1",
@@ -51,6 +52,14 @@ func TestASettingHasTheNameUnderWhichItWasGiven(t *testing.T) {
 
 		freeSentence := usererr.New("it is dry").Remedy("Use %s", usererr.This.To(2))
 		expect.Equal(t, c.at, locate(trees, freeSentence), c.beforeFreeSentence+"it is dry.\n  Use "+c.setter)
+	}
+}
+
+func TestAnUnknownKeyLeadsToTheKeyOfItsFlagOrToOneThatContainsIt(t *testing.T) {
+	for argument, key := range map[string]string{"max_time=1": "height", "fenc=1": "garden.fence"} {
+		reading := readingWithFlags()
+		reading.Set(argument)
+		expect.Says(t, argument, reading.Err(), "Did you mean "+key+"?")
 	}
 }
 

@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -327,7 +328,7 @@ func (r *Reading) keysRemedy(section reflect.Value, path, unknownKey string) str
 	return fmt.Sprintf("List the %d keys %s, such as %s: %s", len(all), where, usererr.And(nearest), r.Help(path))
 }
 
-// suggest finds a key of the same name in another section, or a similar key in this one.
+// suggest finds the key of a flag of that name, a key of the same name in another section, or a similar key.
 func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	if other := r.aliasBelow(join(path, key)); other != "" {
 		return bracketed(other)
@@ -335,21 +336,34 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	if other := tunable.ForDynamoArgument(key); other != "" && strings.HasSuffix(path, "engine") {
 		return other
 	}
-	if other := elsewhere(walk(r.into, ""), key); other != "" {
+	for _, other := range slices.Sorted(maps.Keys(r.Flags)) {
+		if r.Flags[other] == tunable.FlagNamedAfter(key) && (path == "" || Within(other, path)) {
+			return other
+		}
+	}
+
+	allKeys := walk(r.into, "")
+	if other := firstKeyNamed(allKeys, func(name string) bool { return name == key }); other != "" {
 		return other
 	}
 	if near := setting.Meant(key, names(section)); near != "" {
 		return bracketed(join(path, near))
 	}
-	return ""
+
+	const minPartLength = 4
+	if path != "" || len(key) < minPartLength {
+		return ""
+	}
+	return firstKeyNamed(allKeys, func(name string) bool { return strings.Contains(name, key) })
 }
 
-func elsewhere(keys []Key, name string) string {
+// firstKeyNamed returns the path of the first key, at any depth, whose name matches, or "".
+func firstKeyNamed(keys []Key, matches func(name string) bool) string {
 	for i := range keys {
-		if keys[i].Name() == name {
+		if matches(keys[i].Name()) {
 			return keys[i].Path
 		}
-		if found := elsewhere(keys[i].Keys, name); found != "" {
+		if found := firstKeyNamed(keys[i].Keys, matches); found != "" {
 			return found
 		}
 	}

@@ -117,9 +117,9 @@ func TestARegisteredPolicyIsTreatedLikeAProgram(t *testing.T) {
 func TestMistakesOfARegisteredPolicyAreNamed(t *testing.T) {
 	for set, want := range map[string]string{
 		"cluster.router.mode=undeclared_overlap": "does not declare routing.Overlap",
-		"cluster.router.mode=pinned_elsewhere":   "policy.instance: declared as int 1 and as int 2",
-		"policy.instanse=1":                      "did you mean policy.instance",
-		"policy.instance=many":                   "policy.instance: many",
+		"cluster.router.mode=pinned_elsewhere":   "policy.instance is declared as int 1 and as int 2",
+		"policy.instanse=1":                      "Did you mean policy.instance",
+		"policy.instance=many":                   `policy.instance must be a whole number, but is "many"`,
 	} {
 		if _, err := simulate(t, "", set); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", set, err, want)

@@ -2,6 +2,8 @@ package report
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +73,7 @@ func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 	rep := reportOf(t, onH100(t, "roomy"), onH100(t, "cramped", "engine.num_gpu_blocks=400", "limits.max_sim_time_ms=3000"))
 	r := rep.comparisons[0]
 	wantAll(t, fmt.Sprint(r.Work), metrics.NeedsBlocks, metrics.TimeCap)
-	wantAll(t, fmt.Sprint(r.New.Findings), metrics.NeedsBlocks, metrics.TimeCap)
+	wantAll(t, fmt.Sprint(r.New.Findings), "(lack of KV cache)", "(the time limit)")
 	for range mostInFull + 1 {
 		for _, all := range []bool{false, true} {
 			screen := strings.Join(strings.Fields(screenOf(t, all, rep)), " ")
@@ -83,6 +85,19 @@ func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 	for _, code := range metrics.Reasons() {
 		wantNone(t, outcomeInWords("failed: "+code), "_")
 	}
+}
+
+// Up to version 0.10.0, a finding lists the codes of its reasons.
+func TestAStoredFindingShowsAsItWasWritten(t *testing.T) {
+	cramped := onH100(t, "cramped", "engine.num_gpu_blocks=400")
+	summaryFile := filepath.Join(cramped, "summary.json")
+	summary, err := os.ReadFile(summaryFile)
+	check(t, err)
+	withCodes := strings.ReplaceAll(string(summary), "(lack of KV cache)", "(needs_blocks)")
+	check(t, os.WriteFile(summaryFile, []byte(withCodes), 0o600))
+
+	screen := screenOf(t, true, reportOf(t, onH100(t, "roomy"), cramped))
+	wantAll(t, strings.Join(strings.Fields(screen), " "), "requests were rejected (needs_blocks)")
 }
 
 func TestAllBarsOfTheTimeShareOneScale(t *testing.T) {
