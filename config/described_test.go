@@ -188,8 +188,8 @@ func TestADamagedDescriptionIsRefused(t *testing.T) {
 	for _, c := range []struct{ old, damaged, want string }{
 		{old: `"engine.max_num_seqs":4`, damaged: `"output.dir":"x"`, want: `mine.json is invalid (the key "output.dir" does not describe a server)`},
 		{old: `"engine.max_num_seqs":4`, damaged: `"engine.max_num_seqs":"x"`, want: `mine.json: engine.max_num_seqs must be a whole number, but is "x"`},
-		{old: `"4"]`, damaged: `"x"]`, want: `--max-num-seqs: "x": want a whole number`},
-		{old: `"pools"`, damaged: `"other"`, want: "want one pool"},
+		{old: `"4"]`, damaged: `"x"]`, want: `--max-num-seqs must be a whole number, but is "x"`},
+		{old: `"pools"`, damaged: `"other"`, want: "must hold one pool"},
 	} {
 		expect.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), c.old, c.damaged, 1)), 0o666))
 		_, err := LoadBase(Sources{Set: []string{"latency.model=fitted", "latency.path=" + path}})
