@@ -3,7 +3,6 @@ package accuracy
 import (
 	"bytes"
 	_ "embed"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Case is one benchmark configuration and its measurements.
@@ -78,7 +78,7 @@ func Read(file string, r io.Reader) ([]*Case, error) {
 	}
 	for _, name := range []string{"source", "hardware", "model", "engine", "mode", "metric", "stat", "value", "unit"} {
 		if !t.Has(name) {
-			return nil, fmt.Errorf("%s: no column %s", file, name)
+			return nil, usererr.New("%s has no column %s, which a table of measurements needs", file, name)
 		}
 	}
 	var cases []*Case

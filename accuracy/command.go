@@ -21,7 +21,7 @@ func (c *Case) commanded(s *settings) error {
 	if err != nil {
 		return fmt.Errorf("hardware %s: not in the catalogue", c.Hardware)
 	}
-	command, err := fleetcmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) { return nil, errors.New("want its flags in the command") })
+	command, err := fleetcmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) { return nil, errors.New("only the flags in the command itself are read") })
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}

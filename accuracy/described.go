@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // runsFile lies beside a table of measurements whose rows name a run.
@@ -46,7 +47,7 @@ func readDescriptions(file string, text []byte) (map[string]*description, error)
 			err = d.Load.check()
 		}
 		if err == nil && runs[d.Run] != nil {
-			err = fmt.Errorf("run %q: want a name that no earlier line has", d.Run)
+			err = usererr.New("an earlier line already describes the run %q", d.Run).Remedy("Give each run its own name.")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)
@@ -75,7 +76,7 @@ func describe(cases []*Case, path string) error {
 	for _, c := range cases {
 		c.described = runs[c.Run]
 		if c.Run != "" && c.described == nil {
-			return fmt.Errorf("%s: no run %q, which line %d of the table names", path, c.Run, c.Line)
+			return usererr.New("%s has no run %q, which line %d of the table names", path, c.Run, c.Line)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -97,7 +98,7 @@ func predictCase(ctx context.Context, c *Case, o Options) []Outcome {
 	for i, v := range c.Values {
 		list[i] = Outcome{Case: c, Value: v, Deployments: t.deployments, Calibrated: t.ranged, Experts: t.experts}
 		if err != nil {
-			list[i].LeftOut = err.Error()
+			list[i].LeftOut = usererr.Of(err).Statement()
 			continue
 		}
 		p, ok := t.figures.of(&v)
@@ -182,7 +183,7 @@ func (t *trial) price() error {
 	for i := range t.plan.Pools {
 		p := &t.plan.Pools[i]
 		if p.Latency.Model != "roofline" {
-			return fmt.Errorf("latency model %s: want the roofline of a GPU and a language model", p.Latency.Model)
+			return usererr.Invalid("the latency model", p.Latency.Model, "the roofline of a GPU and a language model")
 		}
 		if !t.Calibrated || t.Weigh != nil {
 			p.Latency.Calibration = "off"

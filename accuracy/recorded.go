@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	_ "github.com/reprise-sim/reprise/latency/predict" // the models that a run may name
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -114,7 +115,8 @@ func readRequests(path string) (*Served, error) {
 			return nil, fmt.Errorf("%s:%d: %w", path, n, err)
 		}
 		if r.First < r.Queued || r.Last < r.First {
-			return nil, fmt.Errorf("%s:%d: queued_ts %v, first_token_ts %v, last_token_ts %v: want times in order", path, n, r.Queued, r.First, r.Last)
+			return nil, usererr.New("%s:%d: queued_ts, first_token_ts and last_token_ts must be in that order, but are %v, %v and %v",
+				path, n, r.Queued, r.First, r.Last)
 		}
 		s.TTFT = append(s.TTFT, 1000*(r.First-r.Queued))
 		tpot := math.NaN()

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -71,39 +71,52 @@ func (l *load) check() error {
 	case sharedPrefix:
 		for _, s := range l.Stages {
 			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
-				return fmt.Errorf("stage %v: want a rate and at most %.0f seconds that give a request", s, stageMs/2000)
+				return usererr.Invalid("a stage", s, fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
 			}
 			calls += float64(s[0] * s[1])
 		}
 		if l.Stages == nil {
 			calls = float64(l.Requests)
 		}
-		if l.Groups < 1 || l.Groups > mostCalls || l.PerGroup < 0 || l.PerGroup > mostCalls/l.Groups || l.Prefix < 0 {
-			return fmt.Errorf("%d groups of %d prompts: want 1 to %d prompts", l.Groups, l.PerGroup, mostCalls)
+		if l.Prefix < 0 {
+			return usererr.Invalid("prefix", l.Prefix, "at least 0 tokens")
+		}
+		if l.Groups < 1 || l.Groups > mostCalls || l.PerGroup < 0 || l.PerGroup > mostCalls/l.Groups {
+			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d", mostCalls, l.Groups, l.PerGroup)
 		}
 		shortest = float64(l.Question)
 	case sessions:
 		calls, shortest = float64(l.Sessions)*float64(1+len(l.Added)), float64(slices.Min(append([]int{l.First}, l.Added...)))
 	case rounds:
-		if l.Parallel < 1 || float64(l.Rounds)*l.Input.least() > mostTokens {
-			return fmt.Errorf("%d rounds, %d calls at once: want at least 1 call, and histories of at most %d tokens", l.Rounds, l.Parallel, mostTokens)
+		if l.Parallel < 1 {
+			return usererr.Invalid("the number of calls at once", l.Parallel, "at least 1")
+		}
+		if float64(l.Rounds)*l.Input.least() > mostTokens {
+			return usererr.New("%d rounds make a history longer than the limit of %d tokens", l.Rounds, mostTokens)
 		}
 		calls, shortest = float64(max(0, l.Sessions))*float64(l.Rounds), l.Input.least()
 	case repeats:
-		if l.Hits < 0 || l.Hits > 1 || l.Evict < 0 || l.Evict > mostTokens {
-			return fmt.Errorf("hits %v, evict %d: want a share, and at most %d tokens", l.Hits, l.Evict, mostTokens)
+		if l.Hits < 0 || l.Hits > 1 {
+			return usererr.Invalid("hits", l.Hits, "a fraction from 0 to 1")
+		}
+		if l.Evict < 0 || l.Evict > mostTokens {
+			return usererr.Invalid("evict", l.Evict, fmt.Sprintf("from 0 to %d tokens", mostTokens))
 		}
 		calls, shortest = float64(l.Requests), l.Input.least()
 	default:
-		return fmt.Errorf("kind %q: want %s, %s, %s, %s, %s or %s", l.Kind, independent, sharedPrefix, rounds, repeats, sessions, steady)
+		return usererr.Unknown("", "kind", l.Kind, []string{independent, sharedPrefix, rounds, repeats, sessions, steady})
 	}
 	switch {
 	case calls < 1 || calls > mostCalls:
-		return fmt.Errorf("%.0f requests: want 1 to %d", calls, mostCalls)
+		return usererr.New("the load must have 1 to %d requests, but has %.0f", mostCalls, calls)
 	case shortest < 1 || l.Output.least() < 1 || l.longest() > mostTokens:
-		return fmt.Errorf("lengths: want prompts and outputs of 1 to %d tokens", mostTokens)
-	case l.Rate < 0 || l.ToolMs < 0 || !slices.Contains([]string{"", "constant", "poisson"}, l.Process):
-		return errors.New("arrivals: want no negative rate or time, and the process poisson or constant")
+		return usererr.New("the lengths of prompts and outputs must be from 1 to %d tokens", mostTokens)
+	case l.Rate < 0:
+		return usererr.Invalid("rate", l.Rate, "at least 0")
+	case l.ToolMs < 0:
+		return usererr.Invalid("tool_ms", l.ToolMs, "at least 0")
+	case !slices.Contains([]string{"", "constant", "poisson"}, l.Process):
+		return usererr.Invalid("process", l.Process, "poisson or constant")
 	}
 	return nil
 }
@@ -134,7 +147,7 @@ func (d *lengths) UnmarshalJSON(text []byte) error {
 	case json.Unmarshal(text, &both) == nil && len(both) == 2 && both[0] <= both[1]:
 		d.Low, d.High = both[0], both[1]
 	case decodeStrictly(text, (*lognormal)(d)) != nil || d.Sigma < 0 || d.Sigma > 4:
-		return fmt.Errorf("length %s: want a number, [low, high], or mean, sigma (at most 4) and max", text)
+		return usererr.New("a length must be a number, [low, high], or an object of mean, sigma (at most 4) and max, but is %s", text)
 	}
 	return nil
 }

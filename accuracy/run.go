@@ -12,7 +12,9 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -35,7 +37,7 @@ func (c *Case) plan(more ...string) (*run.Plan, error) {
 	}
 	resolved, err := config.Load(config.Sources{Set: append(set, more...), Traceless: true})
 	if err != nil {
-		first, _, _ := strings.Cut(err.Error(), "\n")
+		first := firstStatement(err)
 		if host != "" {
 			first = strings.ReplaceAll(first, host, c.Hardware)
 		}
@@ -173,4 +175,12 @@ func Mean(list []float64) float64 {
 		}
 	}
 	return sum / float64(n)
+}
+
+// firstStatement says what is wrong in the first problem of a configuration.
+func firstStatement(err error) string {
+	if problem, ok := errors.AsType[*keys.Problem](err); ok {
+		err = problem
+	}
+	return usererr.Of(err).Statement()
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -91,7 +92,7 @@ func (c *Case) deployment(s *settings) error {
 	for _, role := range []string{"prefill", "decode"} {
 		size := func(name string) int { return int(c.extra(role + "_" + name)) }
 		if size("tp_size") == 0 {
-			return fmt.Errorf("mode disagg: want %s_tp_size in the column extra", role)
+			return usererr.Needs("mode disagg", role+"_tp_size in the column extra")
 		}
 		key := "cluster." + role + "."
 		c.pool(s, model, key, key, sizes{size("tp_size"), size("attention_dp_size"), size("pp_size"), size("moe_ep_size"), max(1, size("num_workers"))})

@@ -1,11 +1,11 @@
 package accuracy
 
 import (
-	"fmt"
 	"io"
 	"maps"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/kernel"
@@ -47,7 +47,7 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 	})
 	all, long := lawErrors(kernels, g, engine)
 	if len(shapes)+len(points) == 0 {
-		return nil, fmt.Errorf("%s: nothing can be left out: want a table of several shapes", file)
+		return nil, usererr.New("%s has too few measurements to leave one out", file).Remedy("Give a table of several shapes.")
 	}
 	var list []TableErrors
 	for _, format := range slices.Sorted(maps.Keys(all)) {

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -53,9 +55,22 @@ func (e *Experts) Validate() error {
 	}
 	var p setting.Problems
 	p.Check(e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
-		"placement", e.Placement, "one of linear, round_robin, hot, balanced, or a .json file")
-	p.Check(e.Redundant == 0 || e.Redundant > 0 && e.Placement == "balanced", "redundant", e.Redundant, "0, or more with placement balanced")
-	p.Check(e.InHost == 0 || e.InHost > 0 && !e.Listed(), "in_host", e.InHost, "at least 0; 0 with a placement file, which lists them")
-	p.Check(e.HostGBps == 0 || e.HostGBps >= 1e-3 && notNegative(e.HostGBps), "host_gbps", e.HostGBps, "a finite number, at least 0.001")
+		"placement", e.Placement, "linear, round_robin, hot, balanced or a .json file")
+	placement := usererr.Sibling("placement")
+
+	p.Check(e.Redundant >= 0, "redundant", e.Redundant, "at least 0")
+	if e.Redundant > 0 && e.Placement != "balanced" {
+		unbalanced := usererr.Needs(usererr.This, "the placement balanced").Remedy("Add %s, or remove the setting.", placement.To("balanced"))
+		p.Add(invalid.Setting("redundant", e.Redundant, unbalanced))
+	}
+
+	p.Check(e.InHost >= 0, "in_host", e.InHost, "at least 0")
+	if e.InHost > 0 && e.Listed() {
+		conflict := usererr.Conflict(usererr.This, usererr.Words("a file in %s", placement)).
+			Because("that file lists the experts in host memory").Remedy("Remove one of them.")
+		p.Add(invalid.Setting("in_host", e.InHost, conflict))
+	}
+
+	p.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && notNegative(e.HostGBps)), "host_gbps", e.HostGBps, "finite and at least 0.001 GB/s")
 	return p.Err()
 }

@@ -3,6 +3,8 @@ package latency
 import (
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -23,7 +25,8 @@ func init() {
 // checkPrice records a problem if the price is missing or out of range.
 func checkPrice(p *setting.Problems, key string, ms *float64) {
 	if ms == nil {
-		p.Check(false, key, "not set", "a price in ms: model fixed needs it")
+		missing := usererr.Needs("the latency model fixed", usererr.This).Remedy("Add a time in ms, such as %s.", usererr.This.To(10))
+		p.Add(invalid.Setting(key, "not set", missing))
 		return
 	}
 	p.Check(isTime(*ms), key, *ms, wantTime)

@@ -3,6 +3,8 @@ package latency
 import (
 	"fmt"
 	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Prices are rounded like AISimulate's duration type (docs/design/latency.md 5), which holds whole
@@ -73,7 +75,7 @@ func wholeNanos(ms, ratio float64) (float64, error) {
 		}
 	}
 	if !notNegative(ms) {
-		return 0, fmt.Errorf("%v ms: want "+wantNotNegative, ms)
+		return 0, usererr.Invalid("a time in ms", ms, wantNotNegative)
 	}
 	seconds, err := nearest(ms / 1000)
 	if err != nil {

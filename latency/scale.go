@@ -3,6 +3,8 @@ package latency
 import (
 	"fmt"
 	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Scale wraps m to divide prefill prices by speedup and decode prices by speedup × decodeSpeedup,
@@ -13,7 +15,7 @@ import (
 func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	s := &scaled{raw: m, prefill: speedup, decode: speedup * decodeSpeedup}
 	if !notNegative(s.prefill) || !notNegative(s.decode) || !notNegative(decodeSpeedup) {
-		return nil, fmt.Errorf("speed-up %v, decode speed-up %v: want finite numbers, at least 0, and so their product", speedup, decodeSpeedup)
+		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s", speedup, decodeSpeedup, wantNotNegative)
 	}
 	s.name = fmt.Sprintf("%s (speedup %v)", m.Name(), speedup)
 	if decodeSpeedup != 1 {
@@ -103,5 +105,5 @@ func (s *scaled) scaleDecodes(first *Pass, dst []float64) error {
 
 // wrapError adds the model and the pass to err.
 func (s *scaled) wrapError(part string, p *Pass, err error) error {
-	return fmt.Errorf("latency model %s, %s of forward pass %+v: %w", s.name, part, *p, err)
+	return usererr.New("the latency model %s cannot time the %s of the forward pass %+v: %w", s.name, part, *p, err)
 }

@@ -4,9 +4,10 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -80,23 +81,32 @@ func (s Settings) Validate() error {
 		p.Check(isTime(*us), "prompt_token_us", *us, wantTime)
 	}
 	if ms := s.ImageMs; ms != nil {
-		p.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "a number from 0 to 1e+06")
+		p.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
 	}
 	p.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
 	p.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
 	p.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
-	p.Check(isSpeedup(s.Speedup*s.DecodeSpeedup) || p.Err() != nil,
-		"decode_speedup", s.DecodeSpeedup, "a product with speedup that is 0, or from 1e-06 to 1e+15")
-	p.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "a number of tokens, at most 2147483647")
-	p.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "a number of bytes, or 0")
-	k, known := kinds[s.Model]
-	p.Check(known, "model", s.Model, "one of "+strings.Join(Names(), ", "))
-	if known {
-		for _, o := range s.optional() {
-			p.Check(!o.given || slices.Contains(k.Keys, o.key), o.key, "set", "nothing: model "+s.Model+" does not use it"+usedBy(o.key))
-		}
-		k.Check(s, &p)
+	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && p.Err() == nil {
+		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
+		p.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, product, wantSpeedup)))
 	}
+	p.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
+	p.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
+
+	k, known := kinds[s.Model]
+	if !known {
+		unknown := usererr.Unknown(usererr.This, "latency model", s.Model, Names()).
+			Remedy("To name a language model, use %s instead.", usererr.Sibling("model_name"))
+		p.Add(invalid.Setting("model", s.Model, unknown))
+		return p.Err()
+	}
+
+	for _, o := range s.optional() {
+		if o.given && !slices.Contains(k.Keys, o.key) {
+			p.Add(invalid.Setting(o.key, "set", s.unusedKey(o.key)))
+		}
+	}
+	k.Check(s, &p)
 	return p.Err()
 }
 
@@ -108,13 +118,20 @@ func (s *Settings) Front(m Model) float64 {
 	return FrontMs(m)
 }
 
-// usedBy lists the models that use key, for an error message.
-func usedBy(key string) string {
+// unusedKey is the message for a key that the latency model does not use.
+func (s Settings) unusedKey(key string) *usererr.Error {
 	users := lists.Where(Names(), func(name string) bool { return slices.Contains(kinds[name].Keys, key) })
-	if users == nil {
-		return ""
+	unused := usererr.New("%s does not apply to the latency model %s", usererr.This, s.Model)
+	lacksHardware := s.Model == Defaults().Model && s.GPU == "" && s.ModelName == ""
+
+	switch {
+	case users == nil:
+		return unused.Remedy("Remove the setting.")
+	case lacksHardware && slices.Contains(users, "roofline"):
+		return unused.Remedy("Name a GPU and a model, such as %s %s, or remove the setting.",
+			usererr.Sibling("gpu").To("h100-sxm"), usererr.Sibling("model_name").To("llama-3.1-8b"))
 	}
-	return " (latency.model: " + strings.Join(users, ", ") + ")"
+	return unused.Remedy("Remove the setting, or set %s to %s.", usererr.Sibling("model"), usererr.Or(users))
 }
 
 // optional lists the model-specific settings.
@@ -136,7 +153,7 @@ type optional struct {
 	given bool
 }
 
-const wantNotNegative = "a finite number, at least 0"
+const wantNotNegative = "finite and at least 0"
 
 func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
@@ -146,8 +163,8 @@ const (
 	longestTime     = 1e15 // ms or µs
 	smallestSpeedup = 1e-6
 
-	wantTime    = "a number from 0 to 1e+15"
-	wantSpeedup = "0, or a number from 1e-06 to 1e+15"
+	wantTime    = "from 0 to 1e15"
+	wantSpeedup = "0 or from 0.000001 to 1e15"
 )
 
 func isTime(v float64) bool { return v >= 0 && v <= longestTime }

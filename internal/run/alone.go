@@ -2,10 +2,10 @@ package run
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -33,7 +33,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicas, 1)
 	}
 	if _, err := Rows(ctx, &p, s.trace, options); err != nil {
-		return fmt.Errorf("sla.slowdown: with each task alone: %w", err)
+		return usererr.New("sla.slowdown needs a run of each task alone, which failed: %w", err)
 	}
 	return nil
 }

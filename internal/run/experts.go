@@ -9,12 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -52,10 +53,13 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.
 	}
 	ids, err := p.countable(r)
 	if err != nil && e.IDs == nil {
-		found.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.", err, advice.On("latency.experts.ids", "set latency.experts.ids to false to accept typical routing"))
+		found.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.", usererr.Of(err).Statement(),
+			advice.On("latency.experts.ids", "set latency.experts.ids to false to accept typical routing"))
 		return nil, nil
 	} else if err != nil {
-		return nil, &setting.Error{Field: "experts.ids", Value: true, Want: "false: " + err.Error()}
+		unusable := usererr.New("%s cannot be true, because %w", usererr.This, err).
+			Remedy("Remove the setting to accept typical routing.")
+		return nil, invalid.Setting("experts.ids", true, unusable)
 	}
 	if 10*r.Holes > r.Known+r.Holes {
 		found.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.", r.Holes, r.Known+r.Holes)
@@ -75,7 +79,7 @@ func (p *Pool) countable(r *moe.Recording) (*moe.Recording, error) {
 	case !p.UsesRoofline():
 		return nil, errors.New("only latency.model roofline counts ids")
 	case l.Pipeline > 1:
-		return nil, errors.New("ids are not counted with pipeline stages; use latency.experts.profile")
+		return nil, errors.New("pipeline stages count no ids and follow only latency.experts.profile")
 	}
 	return r.For(work.MixtureOf(p.Sharded.Model))
 }

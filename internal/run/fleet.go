@@ -2,14 +2,13 @@ package run
 
 import (
 	"cmp"
-	"fmt"
 	"sort"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // fleetRun holds a run's scalers, faults and their accounting.
@@ -80,8 +79,10 @@ func (f *fleetRun) checkSchedules() error {
 		p := &f.plan.Pools[s.Pools[0]]
 		ranks += int64(max(0, schedule.Peak()-p.Instances)) * int64(p.Engine.DPSize)
 		if ranks > cluster.MaxRanks {
-			want := fmt.Sprintf("a target below %d, for %s", schedule.Peak(), cluster.FewerRanks("engine.dp_size", p.Engine.DPSize, ranks))
-			return inPool(s.Pools[0], "cluster.scaling", &setting.Error{Field: "path", Value: p.Scaling.Path, Want: want})
+			tooMany := usererr.New("the target of %d instances in %s gives the fleet %d data-parallel ranks, but only %d fit in memory",
+				schedule.Peak(), p.Scaling.Path, ranks, cluster.MaxRanks).
+				Remedy("Lower that target, or %s, which is %d.", usererr.Key("engine.dp_size"), p.Engine.DPSize)
+			return inPool(s.Pools[0], "cluster.scaling", invalid.Setting("path", p.Scaling.Path, tooMany))
 		}
 	}
 	return nil

@@ -68,8 +68,9 @@ func (c *ImageCalls) Findings(p *Pool, all int64, clockMs float64, found *metric
 	}
 	m := p.images()
 	if m == nil {
-		found.AddAtMost(metrics.WeightOfShare(c.calls, all), "images", "The images in %s of the requests count as text, which can double the throughput, because %s.",
-			human.Percent(float64(c.calls)/float64(all)), p.whyNoImages())
+		reason, remedy := p.whyNoImages()
+		found.AddAtMost(metrics.WeightOfShare(c.calls, all), "images", "The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
+			human.Percent(float64(c.calls)/float64(all)), reason, remedy)
 		return
 	}
 	if c.unsized > 0 {
@@ -126,15 +127,15 @@ func (p *Pool) imageBasis() string {
 	return ", as on servers of up to June 2026 (" + key + ")"
 }
 
-// whyNoImages says why the pool does not price images.
-func (p *Pool) whyNoImages() string {
+// whyNoImages says why the pool does not price images, and what to do.
+func (p *Pool) whyNoImages() (reason string, remedy advice.Advice) {
 	switch {
 	case p.Sharded == nil || p.GPU == nil:
-		return "the run names no hardware: set --gpu and --model"
+		return "the run names no hardware", advice.On("latency.gpu", "set --gpu and --model")
 	case p.Latency.TextOnly:
-		return "latency.language_model_only turns the encoder off: leave it out"
+		return "latency.language_model_only turns the encoder off", advice.On("latency.language_model_only", "leave it out")
 	}
-	return "no image encoder of " + p.ModelName() + " is known: " + nameVisionModel
-}
 
-var nameVisionModel = advice.Declare("latency.model_name", "give --model a vision model, or its config.json")
+	reason = "no image encoder of " + p.ModelName() + " is known"
+	return reason, advice.On("latency.model_name", "give --model a vision model, or its config.json")
+}

@@ -59,12 +59,13 @@ func reservedFinding(p *Pool, found *metrics.Findings) {
 	if n := capacity.HybridBlock(d, p.Stated().BlockSize) * e.DCP(); n > e.BlockSize && p.UnderVLLM() {
 		how += fmt.Sprintf(", blocks have %d tokens instead of vLLM's %d", e.BlockSize, n)
 	}
-	remedy := ""
-	if capacity.Grouped.For(d) == capacity.Grouped && e.Rules == "vllm-0.32" {
-		remedy = " The newest vLLM's cache is modelled: " + compareRules + "."
-	}
-	found.Add("approximate_cache", "The sliding-window or Mamba layers of %s are approximated under %s: %s, and a prefix counts as cached even where the server would have dropped those layers' state, so the prefix cache hit rate may be too high and capacity too low.%s",
-		d.Model.Name, e.Rules, how, remedy)
-}
 
-var compareRules = advice.Declare("engine.rules", "compare with --set engine.rules=vllm")
+	text := fmt.Sprintf("The sliding-window or Mamba layers of %s are approximated under %s: %s, and a prefix counts as cached even where the server would have dropped those layers' state, so the prefix cache hit rate may be too high and capacity too low.",
+		d.Model.Name, e.Rules, how)
+	finding := metrics.Finding{Code: "approximate_cache", Text: text}
+	if capacity.Grouped.For(d) == capacity.Grouped && e.Rules == "vllm-0.32" {
+		finding.Advice = advice.On("engine.rules", "compare with --set engine.rules=vllm")
+		finding.Text += fmt.Sprintf(" The newest vLLM's cache is modelled: %s.", finding.Advice)
+	}
+	found.Join(finding)
+}

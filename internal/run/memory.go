@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -51,8 +52,8 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	if need <= limit.Bytes {
 		return nil
 	}
-	return fmt.Errorf("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v: want a lower load; "+
-		"a part of the traffic on a part of the fleet gives the same answer", what, need/(1<<30), limit)
+	return usererr.New("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v", what, need/(1<<30), limit).
+		Remedy("Lower the load. A part of the traffic on a part of the fleet gives the same answer.")
 }
 
 // backlog returns the least number of tasks that are open when the last one arrives, or 0 if that is not

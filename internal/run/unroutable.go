@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -37,13 +37,14 @@ func checkRoutable(p *Plan, t trace.Trace) error {
 	for _, f := range t.Report().Files {
 		files = append(files, f.Path)
 	}
-	return &unroutable{
+	requests := unroutable{
 		files: files, mode: p.GlobalRouter.Mode,
 		found: found, first: first, gaps: gaps, top: p.Buckets[len(p.Buckets)-1].Max,
 	}
+	return requests.message()
 }
 
-// unroutable is the error for requests that fit no bucket.
+// unroutable describes the requests that fit no bucket.
 type unroutable struct {
 	files []string // the trace's files
 	mode  string   // the global router's mode
@@ -53,7 +54,7 @@ type unroutable struct {
 	top   int32 // largest input length that a bucket takes
 }
 
-func (u *unroutable) Error() string {
+func (u *unroutable) message() error {
 	var b strings.Builder
 	fits := "requests fit"
 	if u.found == 1 {
@@ -70,8 +71,10 @@ func (u *unroutable) Error() string {
 	if more := u.found - len(u.first); more > 0 {
 		fmt.Fprintf(&b, "\n  and %d more", more)
 	}
-	fmt.Fprintf(&b, "\n%s needs a bucket for every length: cover the range, choose another\ncluster.global_router.mode (bucket_score takes any length), "+rejectUnroutable, u.mode)
-	return b.String()
+
+	return usererr.New("%s", b.String()).
+		Remedy("Cover every length with a bucket, as %s needs, or set cluster.global_router.mode to bucket_score.", u.mode).
+		Advise("", "To reject such requests instead, add --on-unroutable reject.")
 }
 
 // gap formats the uncovered range that contains a length.
@@ -128,5 +131,3 @@ func keepFirst(first []misfit, m misfit) []misfit {
 	first = slices.Insert(first, at, m)
 	return first[:min(len(first), maxListed)]
 }
-
-var rejectUnroutable = advice.Declare("", "or pass --on-unroutable reject")

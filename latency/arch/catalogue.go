@@ -93,7 +93,7 @@ func readEntries(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Mod
 		if strings.ContainsFunc(m.Name, func(c rune) bool {
 			return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune(" ._-/", c)
 		}) {
-			r.Fail("name", strconv.Quote(m.Name), "letters, digits, dots and dashes")
+			r.Fail("name", strconv.Quote(m.Name), "made of letters, digits, dots and dashes")
 		}
 		if i := slices.IndexFunc(list, func(earlier *Model) bool { return strings.EqualFold(earlier.Name, m.Name) }); i >= 0 {
 			list[i].extend(r, m)
@@ -108,7 +108,7 @@ func readEntries(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Mod
 func (m *Model) extend(r *table.Row, more *Model) {
 	repeated := slices.ContainsFunc(m.Layers, func(l Layer) bool { return reflect.DeepEqual(l, more.Layers[0]) })
 	if repeated || more.Hidden != m.Hidden || more.Vocab != m.Vocab || more.Weights != m.Weights {
-		r.Fail("name", m.Name+" again", "another name, or other layers with the same hidden, vocab and weights")
+		r.Fail("name", m.Name+" again", "new, unless the row adds other layers with the same hidden, vocab and weights")
 	}
 	m.Layers = append(m.Layers, more.Layers...)
 	m.Source = cmp.Or(m.Source, more.Source)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // maxSize is the largest width or count in a model.
@@ -47,7 +49,7 @@ func (s *shape) check(layers []Layer) error {
 		wrong.ffn(&layers[i].FFN)
 	}
 	if len(wrong) > 0 {
-		return fmt.Errorf("%s: want positive, consistent sizes", strings.Join(wrong, ", "))
+		return usererr.New("the model's sizes must be positive and consistent, but it has %s", strings.Join(wrong, ", "))
 	}
 	return nil
 }

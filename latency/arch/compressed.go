@@ -40,7 +40,7 @@ func (f *fields) compressRatios(s *shape) (ratios []int) {
 		return byLayer[int](f, s, "compress_ratios")
 	}
 	if types == nil || rates == nil {
-		f.fail("compress_ratios", "missing", "a ratio for each layer")
+		f.fail("compress_ratios", "missing", "a list with a ratio for each layer")
 	}
 	for _, t := range types {
 		ratios = append(ratios, rates[t])
@@ -96,7 +96,7 @@ func deepseekV41(f *fields, s *shape) {
 func (f *fields) sourceLayers(s *shape, field string) []int {
 	layers := f.layerIndices(s, field)
 	if len(layers) == 0 {
-		f.fail(field, "no valid layers", "at least one")
+		f.refuse(field, "must list at least one valid layer")
 	}
 	return layers
 }

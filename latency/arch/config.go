@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // ReadConfig parses a Hugging Face config.json of a supported family into a model called name. file
@@ -30,7 +31,8 @@ func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	if len(text) > maxConfig {
-		return nil, fmt.Errorf("%s: more than %d bytes: want a config.json", file, maxConfig)
+		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration", file, maxConfig>>20).
+			Remedy("Give the config.json of the checkpoint.")
 	}
 	text, err = textfile.Decode(text)
 	if err != nil {
@@ -47,11 +49,12 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	stated := f.family()
 	kind := cmp.Or(family, stated)
 	if _, known := families[kind]; !known && family != "" {
-		return nil, fmt.Errorf("family: %q: want %s", family, someFamilies(family))
+		return nil, chooseFamily(usererr.Unknown("", "family", family, nil), family)
 	} else if strings.Contains(kind, "bert") {
-		return nil, fmt.Errorf("%s: model_type: %q: want a model that generates text: embedding and reranking models are not covered", file, kind)
+		return nil, usererr.New("model_type is %q, but embedding and reranking models are not covered", kind).At(file).
+			Remedy("Choose a model that generates text.")
 	} else if !known {
-		return nil, fmt.Errorf("%s: model_type: %q: want %s%s", file, kind, someFamilies(kind), adviseFamily(file, text))
+		return nil, unknownModelType(file, kind, text)
 	}
 	s := f.shape(name, kind)
 	if s == nil {
@@ -94,7 +97,7 @@ func newFields(file string, text []byte) (*fields, error) {
 	if i := slices.IndexFunc(decoderFields, f.has); i >= 0 {
 		var own map[string]json.RawMessage
 		if err := json.Unmarshal(f.values[decoderFields[i]], &own); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", file, decoderFields[i], err)
+			return nil, usererr.New("%s must be an object, but is %s", decoderFields[i], excerpt(f.values[decoderFields[i]])).At(file).Wrap(err)
 		}
 		for key := range f.values {
 			f.read[key] = true
@@ -185,19 +188,31 @@ func decodeJSON(text []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if wrong := (*json.SyntaxError)(nil); errors.As(err, &wrong) {
-			return fmt.Errorf("line %d: want JSON: %w", 1+bytes.Count(text[:wrong.Offset], []byte("\n")), err)
+			return usererr.New("line %d is not valid JSON (%w)", 1+bytes.Count(text[:wrong.Offset], []byte("\n")), err)
 		}
-		return err
+		if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			return usererr.New("%s cannot be a JSON %s", cmp.Or(mistyped.Field, "a model's configuration"), mistyped.Value).Wrap(err)
+		}
+		return usererr.New("the file holds no complete JSON object (%w)", err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("want one JSON object without trailing data")
+		return usererr.New("the file has more text after its JSON object").Remedy("Remove that text.")
 	}
 	return nil
 }
 
-// fail records an invalid field.
-func (f *fields) fail(field, found, want string) {
-	f.errs = append(f.errs, fmt.Errorf("%s: %s: %s: want %s", f.file, cmp.Or(f.written[field], field), found, want))
+// fail records an invalid field, as "FIELD must be VALID, but is FOUND".
+func (f *fields) fail(field, found, valid string) {
+	f.refuse(field, "must be %s, but is %s", valid, found)
+}
+
+// refuse records an error whose sentence begins with the field and continues with the format.
+func (f *fields) refuse(field, format string, args ...any) {
+	f.errs = append(f.errs, f.fieldError(field, format, args...))
+}
+
+func (f *fields) fieldError(field, format string, args ...any) *usererr.Error {
+	return usererr.New("%s %s", cmp.Or(f.written[field], field), fmt.Sprintf(format, args...)).At(f.file)
 }
 
 // get decodes a field into v. It returns false if the field is absent, null or invalid.
@@ -275,7 +290,7 @@ func (f *fields) number(names ...string) int {
 // expect records an error if an integer field is present and differs from want.
 func (f *fields) expect(name string, want int, why string) {
 	if n := f.optional(want, name); n != want {
-		f.fail(name, fmt.Sprint(n), fmt.Sprintf("%d: %s", want, why))
+		f.fail(name, fmt.Sprint(n), fmt.Sprintf("%d (%s)", want, why))
 	}
 }
 
@@ -303,6 +318,7 @@ func (f *fields) refuseUnknown() {
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		f.fail(name, excerpt(f.values[name]), "a supported field (remove it if it does not affect the architecture)")
+		unsupported := f.fieldError(name, "is set to %s, but is not a supported field", excerpt(f.values[name]))
+		f.errs = append(f.errs, unsupported.Remedy("Remove it if it does not affect the architecture."))
 	}
 }

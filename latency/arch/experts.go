@@ -18,7 +18,7 @@ func localExperts(f *fields, s *shape) {
 	f.expect("shared_intermediate_size", 0, "this family has no shared expert")
 	var types []int
 	if f.get("attn_type_list", &types, "a list of attention types") && slices.ContainsFunc(types, func(t int) bool { return t != 1 }) {
-		f.fail("attn_type_list", fmt.Sprint(types), "1 for each layer: full attention")
+		f.fail("attn_type_list", fmt.Sprint(types), "1 (full attention) for each layer")
 	}
 }
 
@@ -30,7 +30,7 @@ func qwenExperts(f *fields, s *shape) {
 	f.expect("decoder_sparse_step", 1, "experts in every layer")
 	var without []int
 	if f.get("mlp_only_layers", &without, "a list of layers") && len(without) > 0 {
-		f.fail("mlp_only_layers", fmt.Sprint(without), "none")
+		f.fail("mlp_only_layers", fmt.Sprint(without), "empty")
 	}
 }
 
@@ -68,7 +68,7 @@ func leadingDense[T comparable](f *fields, s *shape, field string, dense T) {
 		s.denseLayers++
 	}
 	if i := slices.Index(list, dense); i >= 0 {
-		f.fail(field, fmt.Sprintf("a dense layer %d", s.denseLayers+i), fmt.Sprintf("%d dense layers, then sparse ones", s.denseLayers))
+		f.refuse(field, "must have only sparse layers after the first %d, but layer %d is dense", s.denseLayers, s.denseLayers+i)
 	}
 }
 

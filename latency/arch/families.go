@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -154,25 +155,28 @@ func (f *fields) family() string {
 	return kind
 }
 
-// someFamilies names the families that are nearest to an unknown one, and the command that lists all.
-func someFamilies(kind string) string {
-	return "one of the families (reprise catalog add --help), such as " + strings.Join(nearestOf(Families(), kind), ", ")
+// chooseFamily adds the families whose names are nearest to an unknown one.
+func chooseFamily(unknown *usererr.Error, kind string) *usererr.Error {
+	nearest := usererr.And(nearestOf(Families(), kind))
+	return unknown.Remedy("The known families include %s. To list all, run: reprise catalog add --help", nearest)
 }
 
-// adviseFamily names the plainest family as which a config of an unknown type can be read, with the size
-// that results. It continues an error message.
-func adviseFamily(file string, text []byte) string {
+// unknownModelType refuses a config of an unknown type. It names the plainest family as which the config can be
+// read, with the size that results.
+func unknownModelType(file, kind string, text []byte) error {
+	unknown := chooseFamily(usererr.Unknown("", "model_type", kind, nil).At(file), kind)
 	command := "reprise catalog add CONFIG.json --family %s --name NAME"
 	if id, ok := strings.CutPrefix(file, hub.Scheme); ok {
 		command = "reprise catalog add " + id + " --family %s"
 	}
+
 	for _, family := range []string{"llama", "nemotron", "mixtral", "qwen3_moe", "glm4_moe", "deepseek_v3", "qwen3_next"} {
 		if m, err := readConfig(file, "", family, text); err == nil {
-			return fmt.Sprintf("; read as %s it has %.1f B parameters, and if its model card agrees, run: %s",
+			return unknown.Remedy("Read as %s, it has %.1f B parameters. If its model card agrees, run: %s",
 				family, float64(m.Total())/1e9, fmt.Sprintf(command, family))
 		}
 	}
-	return "; if it is built like one of them, run: " + fmt.Sprintf(command, "FAMILY")
+	return unknown.Remedy("If it is built like one of them, run: %s", fmt.Sprintf(command, "FAMILY"))
 }
 
 // shape reads the architecture fields of a known family. It returns nil for an invalid depth.
@@ -193,7 +197,7 @@ func (f *fields) shape(name, kind string) *shape {
 	if s.headDim == 0 && s.heads > 0 && !f.has("kv_lora_rank") {
 		s.headDim = s.hidden / s.heads
 		if s.hidden%s.heads != 0 {
-			f.fail("hidden_size", fmt.Sprint(s.hidden), fmt.Sprintf("a multiple of %d heads, or head_dim", s.heads))
+			f.fail("hidden_size", fmt.Sprint(s.hidden), fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.heads))
 		}
 	}
 	s.positions = f.positions(kind)
@@ -207,7 +211,7 @@ func (f *fields) shape(name, kind string) *shape {
 	s.weights = Uniform(precision.BF16)
 	for _, field := range []string{"hidden_act", "hidden_activation"} {
 		if act := f.text(field); act != "" && s.matrices == 3 && !slices.Contains(gates, act) {
-			f.fail(field, act, "an activation with a gate: "+strings.Join(gates, ", "))
+			f.fail(field, act, "an activation with a gate ("+usererr.Or(gates)+")")
 		}
 	}
 	return s

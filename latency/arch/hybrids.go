@@ -30,7 +30,7 @@ func nemotronH(f *fields, s *shape) {
 		case "e", "moe":
 			ffns++
 		default:
-			f.fail("layers_block_type", fmt.Sprintf("%q", block), "mamba, attention, mlp or moe")
+			f.refuse("layers_block_type", "must list only mamba, attention, mlp or moe, but lists %q", block)
 		}
 	}
 	s.layers, s.bare = len(s.kinds), len(s.kinds)-ffns
@@ -94,7 +94,7 @@ func kimiLinear(f *fields, s *shape) {
 	s.kinds = make([]kind, s.layers)
 	for _, n := range c.Layers {
 		if n < 1 || n > s.layers {
-			f.fail("linear_attn_config.kda_layers", fmt.Sprint(n), fmt.Sprintf("layers from 1 to %d", s.layers))
+			f.refuse("linear_attn_config.kda_layers", "must list layers from 1 to %d, but lists %d", s.layers, n)
 			return
 		}
 		s.kinds[n-1] = linear

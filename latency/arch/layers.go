@@ -25,7 +25,7 @@ func byLayer[T any](f *fields, s *shape, field string) (list []T) {
 		return nil
 	}
 	if len(list) < s.layers || len(list) > s.layers && f.optional(0, "num_nextn_predict_layers") == 0 {
-		f.fail(field, fmt.Sprintf("%d entries", len(list)), fmt.Sprintf("one for each of %d layers", s.layers))
+		f.refuse(field, "must have an entry for each of the %d layers, but has %d", s.layers, len(list))
 		return nil
 	}
 	return list[:s.layers]
@@ -52,7 +52,7 @@ func (f *fields) layerIndices(s *shape, field string) (layers []int) {
 	}
 	for _, i := range layers {
 		if i < 0 || i >= s.layers {
-			f.fail(field, fmt.Sprint(i), fmt.Sprintf("layers from 0 to %d", s.layers-1))
+			f.refuse(field, "must list layers from 0 to %d, but lists %d", s.layers-1, i)
 			return nil
 		}
 	}
@@ -93,7 +93,7 @@ func (f *fields) setKinds(s *shape, types []string) {
 		}
 		isUndescribed := k == windowed && s.window == 0 || k == linear && s.linear == nil
 		if !ok || isUndescribed {
-			f.fail("layer_types", fmt.Sprintf("%q", t), "full_attention, or a kind that the configuration describes")
+			f.refuse("layer_types", "lists %q, which is neither full_attention nor a kind of layer that the file describes", t)
 			return
 		}
 		s.kinds[i] = k
@@ -108,7 +108,7 @@ func (f *fields) layerConfigs(s *shape) {
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		layer, err := strconv.Atoi(key)
 		if err != nil || layer < 0 || layer >= s.layers {
-			f.fail(field, strconv.Quote(key), fmt.Sprintf("layers from 0 to %d", s.layers-1))
+			f.refuse(field, "must list layers from 0 to %d, but lists %q", s.layers-1, key)
 			return
 		}
 		own := fields{file: f.file + ": " + field + "." + key, values: configs[key], read: map[string]bool{}}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -26,7 +27,7 @@ func Find(name string) (*Model, error) {
 	if m := derive(want[strings.LastIndexByte(want, '/')+1:]); m != nil {
 		return m, nil
 	}
-	return nil, &invalid.Name{Kind: "model", Name: name, Want: advise(name)}
+	return nil, &invalid.Name{Name: name, Wording: unknownModel(name)}
 }
 
 // Match returns the name under which [Find] knows the model in a text such as "Qwen 2.5 7B" or
@@ -67,21 +68,37 @@ var index = sync.OnceValue(func() *modelname.Index {
 	return modelname.NewIndex(slices.DeleteFunc(names, hub.IsID), suffix())
 })
 
-// advise says what to give in place of an unknown name.
-func advise(name string) string {
-	known := "one of the catalogue (reprise catalog models)"
-	if near := index().Nearest(name); near != nil {
-		known += ", such as " + strings.Join(near, ", ")
+// unknownModel says what to give in place of an unknown name.
+func unknownModel(name string) *usererr.Error {
+	const listModels = "To list the known models, run: reprise catalog models"
+	nearest := index().Nearest(name)
+	knownModel := "a model of the catalogue"
+	if nearest != nil {
+		knownModel += ", such as " + usererr.Or(nearest)
 	}
+
 	switch why := modelname.NotCovered(name); {
 	case why != "":
-		return "another model: " + why + "; for text generation on vLLM, SGLang or TensorRT-LLM, give --model " + known
+		return usererr.New("%q cannot be simulated", name).Because("%s", why).
+			Remedy("For text generation on vLLM, SGLang or TensorRT-LLM, give --model %s.", knownModel).
+			Remedy(listModels)
 	case isPublished(name):
-		return "its config.json, which is in no such folder and not in the Hugging Face cache, or --model with " + known + "; to download it, run: reprise catalog add " + name
+		return usererr.New("the model %q is not in the catalogue, in a folder of that name or in the Hugging Face cache", name).
+			Remedy("To download its config.json, run: reprise catalog add %s", name).
+			Remedy("Or give --model the path of that file, or %s.", knownModel).
+			Remedy(listModels)
 	case strings.Contains(name, "/"):
-		return "--model with the model's name or its config.json: this folder is missing here, and its path does not identify a model of the catalogue (reprise catalog models)"
+		return usererr.New("the folder %q does not exist here, and its path names no model of the catalogue", name).
+			Remedy("Give --model the model's name, or the path of its config.json.").
+			Remedy(listModels)
 	}
-	return known + ", by its full name, or the path of a config.json; to download one from Hugging Face, run: reprise catalog add ORG/NAME"
+
+	unknown := usererr.Unknown("", "model", name, nil)
+	if nearest != nil {
+		unknown = usererr.New("%w. Did you mean %s?", unknown, usererr.Or(nearest))
+	}
+	return unknown.Remedy(listModels).
+		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
 }
 
 // suffix matches a trailing fine-tuning suffix or number format. It captures only the format.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -86,12 +87,13 @@ func (f *fields) quantization() *quantization {
 		q.ExpertAlgorithm = cmp.Or(q.ExpertAlgorithm, "MXFP4")
 	}
 	if _, ok := q.format(); !ok {
-		f.fail("quantization_config.quant_method", q.method(), wantMethod)
+		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.method()).At(f.file)
+		f.errs = append(f.errs, unsupported.Remedy("Use a checkpoint in %s.", supportedMethods))
 	}
 	return q
 }
 
-const wantMethod = "fp8, mxfp8, mxfp4, bitsandbytes, awq or gptq in 4 bits, modelopt FP8 or NVFP4, compressed-tensors in 8 or 4 bits"
+const supportedMethods = "fp8, mxfp8, mxfp4, bitsandbytes, awq or gptq in 4 bits, modelopt FP8 or NVFP4, or compressed-tensors in 8 or 4 bits"
 
 func (q *quantization) method() string {
 	return fmt.Sprintf("%q", strings.TrimSpace(q.Method+" "+q.Algorithm))
@@ -115,7 +117,7 @@ func (m *Model) Quantize(file string, text []byte) error {
 	}
 	q := &outer.Quantization
 	if _, ok := q.format(); !ok {
-		return fmt.Errorf("%s: quantization.quant_algo: %s: want FP8 or NVFP4", file, q.method())
+		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.method()), "FP8 or NVFP4").At(file)
 	}
 	q.apply(m)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -92,7 +93,8 @@ func readRow(cells *table.Row) (*Model, error) {
 func (r *row) stack() error {
 	fulls := r.layers - r.windowLayers - r.linearLayers
 	if min(fulls, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.layers-r.indexSharedLayers) < 0 || r.layers > maxLayers {
-		return fmt.Errorf("layers: %d: want at most %d, and no fewer than the layers of each kind", r.layers, maxLayers)
+		valid := fmt.Sprintf("at most %d, and no fewer than the layers of each kind", maxLayers)
+		return usererr.Invalid("the column layers", r.layers, valid)
 	}
 	r.kinds = slices.Concat(slices.Repeat([]kind{windowed}, r.windowLayers),
 		slices.Repeat([]kind{linear}, r.linearLayers), make([]kind, fulls))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -17,11 +18,11 @@ import (
 func ParseWeights(text string) (Weights, error) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return Weights{}, fmt.Errorf("weights: empty: want a number format, such as bf16")
+		return Weights{}, usererr.Missing("number format of the weights").Remedy("Give one, such as bf16.")
 	}
 	f, err := precision.Find(words[0])
 	if err != nil {
-		return Weights{}, fmt.Errorf("weights: %w", err)
+		return Weights{}, err
 	}
 	w := Uniform(f)
 	namesLatent := false
@@ -30,11 +31,13 @@ func ParseWeights(text string) (Weights, error) {
 		c := slices.Index(componentNames[:], strings.ReplaceAll(name, "-", " "))
 		if c < 0 {
 			components := strings.ReplaceAll(strings.Join(componentNames[:], ", "), "shared experts", "shared-experts")
-			return Weights{}, &invalid.Name{Kind: "weights", Name: word, Want: "component=format with one of " + components}
+			unknown := usererr.Unknown("", "component of the weights", name, nil).
+				Remedy("After the first format, write COMPONENT=FORMAT with one of %s.", components)
+			return Weights{}, &invalid.Name{Name: word, Wording: unknown}
 		}
 		w[c], err = precision.Find(format)
 		if err != nil {
-			return Weights{}, fmt.Errorf("weights: %s: %w", name, err)
+			return Weights{}, usererr.New("%w for %s", err, name)
 		}
 		namesLatent = namesLatent || Component(c) == LatentDown
 		if Component(c) == AttentionProj && !namesLatent {
@@ -66,7 +69,7 @@ func parseBits(text string) (bits [Components]float64, err error) {
 		c := slices.Index(componentNames[:], strings.ReplaceAll(name, "-", " "))
 		n, _ := strconv.ParseFloat(value, 64)
 		if c < 0 || !(n >= 1 && n <= 32) {
-			return bits, fmt.Errorf("weight_bits: %q: want a component and 1 to 32 bits, such as experts=4.5", word)
+			return bits, usererr.Invalid("each entry of weight_bits", word, "a component with 1 to 32 bits, such as experts=4.5")
 		}
 		bits[c] = n
 	}

@@ -116,7 +116,7 @@ func inkling2(f *fields, s *shape) {
 	inklingAttention(f, s)
 	s.gated = true
 	s.loop = loop{f.optional(0, "loop_layer_index_start"), f.optional(0, "loop_layer_index_end"), f.optional(1, "loop_num_passes")}
-	f.get("loop_config", &s.loop, "core_start, core_end and num_passes")
+	f.get("loop_config", &s.loop, "an object with core_start, core_end and num_passes")
 	if l := s.loop; l.Start < 0 || l.End < l.Start || l.End > s.layers || l.Passes < 1 || l.Passes > maxPasses {
 		f.fail("loop_config", fmt.Sprintf("%d passes over layers %d to %d", l.Passes, l.Start, l.End),
 			fmt.Sprintf("1 to %d passes within %d layers", maxPasses, s.layers))
@@ -132,7 +132,7 @@ func iquest(f *fields, s *shape) {
 	f.get("last_layers_types", &last, "a list of layer types")
 	n := f.number("num_hybrid_layers_block")
 	if n < 0 || n > s.layers || len(first)+n*len(block)+len(last) != s.layers {
-		f.fail("num_hybrid_layers_block", fmt.Sprint(n), fmt.Sprintf("blocks that add up to %d layers", s.layers))
+		f.fail("num_hybrid_layers_block", fmt.Sprint(n), fmt.Sprintf("a number of blocks that gives %d layers in all", s.layers))
 		return
 	}
 	s.window = f.number("sliding_window")

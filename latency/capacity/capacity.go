@@ -83,7 +83,7 @@ func (b *Breakdown) Bytes(blocks int) float64 {
 
 // Shortage is the error for a model that does not fit into the memory of its GPUs.
 type Shortage struct {
-	Text string // the shortfall, and a setting with which the model fits
+	Text string // the shortfall, as a sentence without its full stop
 
 	Model, GPU string
 	Memory     Breakdown
@@ -175,38 +175,46 @@ func (b *Breakdown) nonCache() float64 {
 	return b.Weights + b.Activations + b.Runtime + b.Positions + b.States
 }
 
-// tooLarge reports the shortfall and suggests a setting with which the model fits.
+// tooLarge reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
+// because a server needs more than the smallest cache to start.
 func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) *Shortage {
 	e := &Shortage{Model: d.Model.Name, GPU: g.Name, Memory: b, Needs: b.nonCache() + float64(minBlocks*b.BlockBytes)}
-	e.Text = fmt.Sprintf("%s needs %.1f GB on each %s (weights %.1f) and may use %.1f: %.1f GB too much", d.Model.Name,
-		e.Needs/1e9, g.Name, b.Weights/1e9, b.Usable/1e9, max((e.Needs-b.Usable)/1e9, 0.1))
+	e.Text = e.describe(d.Layout.GPUs())
+
 	fuller := s
 	fuller.Utilization = 0.9
 	if plan(d, g, fuller).Blocks >= minBlocks {
 		e.Utilization = fuller.Utilization
-		e.Text += fmt.Sprintf("; it fits with engine.gpu_memory_utilization %v instead of %v", e.Utilization, s.Utilization)
 		return e
 	}
+
 	fewer := s
 	fewer.SampledSeqs = 0
 	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
 		if plan(d, g, fewer).Blocks >= minBlocks {
 			e.MaxSeqs = fewer.MaxSeqs
-			e.Text += fmt.Sprintf("; it fits with the Mamba states of %d requests at once (engine.max_num_seqs) instead of %d", e.MaxSeqs, s.MaxSeqs)
 			return e
 		}
 	}
-	lead := "; it fits"
+
 	if l, ok := sharded(d, g, s); ok {
 		e.TP, e.GPUs = l.TP, l.GPUs()
-		e.Text += fmt.Sprintf("; it fits %s (--tp)", sharding(l))
-		lead = ", or"
 	}
 	e.Weights = quantized(d, g, s)
-	if e.Weights != "" {
-		e.Text += fmt.Sprintf("%s with a quantized checkpoint (latency.weights=%s)", lead, e.Weights)
-	}
 	return e
+}
+
+// describe words the shortfall of an instance with so many GPUs.
+func (e *Shortage) describe(numGPUs int) string {
+	count, onEach := "one", ""
+	if numGPUs > 1 {
+		count, onEach = fmt.Sprint(numGPUs, " ×"), " on each"
+	}
+
+	usableGB := e.Memory.Usable / 1e9
+	neededGB := max(e.Needs/1e9, usableGB+0.1) // the rounded figures must differ
+	return fmt.Sprintf("%s does not fit on %s %s: it needs %.1f GB%s (%.1f for weights), and %.1f GB are usable",
+		e.Model, count, e.GPU, neededGB, onEach, e.Memory.Weights/1e9, usableGB)
 }
 
 // sharded doubles the tensor parallelism until the model fits.
@@ -234,19 +242,6 @@ func quantized(d *work.Deployment, g *hardware.GPU, s Settings) string {
 		}
 	}
 	return ""
-}
-
-// sharding describes the tensor parallelism of a layout, and all its GPUs if it has more.
-func sharding(l work.Layout) string {
-	all := l.StageGPUs() * l.PP
-	if all == l.TP {
-		return fmt.Sprintf("with tensor parallelism over %d GPUs", l.TP)
-	}
-	part := "stage"
-	if l.StageGPUs() > l.TP {
-		part = "DP rank"
-	}
-	return fmt.Sprintf("on %d GPUs in all, with tensor parallelism over %d in each %s", all, l.TP, part)
 }
 
 // Weights returns the bytes of sharded and replicated weights on the fullest GPU. For a pipeline it

@@ -1,9 +1,9 @@
 package fit
 
 import (
-	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -28,7 +28,8 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 		}
 		rests = frontResiduals(measured, simulated, front)
 		if len(rests) < minUnqueued {
-			return nil, fmt.Errorf("%d requests met no queue: want at least %d", len(rests), minUnqueued)
+			return nil, usererr.New("only %d requests met no queue, but the fit needs at least %d", len(rests), minUnqueued).
+				Remedy("Measure more requests at a low load.")
 		}
 		front = dropNoisySlope(frontLine(rests), rests)
 	}

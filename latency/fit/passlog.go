@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -90,28 +91,35 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 // parse decodes a line. Its errors name JSON fields rather than Go types.
 func (l *line) parse(text []byte) error {
 	if text[0] == '[' {
-		return errors.New("found a JSON array, expected one object a line")
+		return usererr.New("a pass log must have one JSON object on each line, but this is a JSON array")
 	}
 	err := jsonfield.Unmarshal(text, l)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type.Kind() == reflect.Int64 {
-		return fmt.Errorf("%s: found %s, expected a whole number without quotes or a point", wrong.Field, wrong.Value)
+		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s", wrong.Field, wrong.Value)
 	}
 	return err
 }
 
 // logged validates and converts the line.
 func (l *line) logged() (Logged, error) {
-	if l.Start == nil || l.End == nil || *l.End < *l.Start {
-		return Logged{}, fmt.Errorf("t_start_ns, t_end_ns: want both, with the start no later than the end")
+	if l.Start == nil || l.End == nil {
+		return Logged{}, usererr.Needs("a line of a pass log", "both t_start_ns and t_end_ns")
+	}
+	if *l.End < *l.Start {
+		return Logged{}, usererr.Invalid("t_end_ns", *l.End, fmt.Sprint("no earlier than t_start_ns, ", *l.Start))
 	}
 	const most = 1 << 40 // tokens; keeps products inside int64
-	if l.Decodes < 0 || l.Context < l.Decodes || l.Context > most {
-		return Logged{}, fmt.Errorf("decode_reqs %d, decode_ctx_sum %d: want at least a token of context for each", l.Decodes, l.Context)
+	if l.Decodes < 0 {
+		return Logged{}, usererr.Invalid("decode_reqs", l.Decodes, "at least 0")
+	}
+	if l.Context < l.Decodes || l.Context > most {
+		valid := fmt.Sprintf("at least a token for each of the %d decode_reqs, and at most 2^40", l.Decodes)
+		return Logged{}, usererr.Invalid("decode_ctx_sum", l.Context, valid)
 	}
 	p := latency.Pass{DecodeSeqs: l.Decodes, DecodeNew: l.Decodes, DecodeContext: l.Context, Sampled: l.Decodes}
 	for _, c := range l.Prefill {
 		if c[0] < 1 || c[1] < 0 || c[0] > 1<<24 || c[1] > 1<<30 {
-			return Logged{}, fmt.Errorf("prefill %v: want [new tokens, tokens before them]", c)
+			return Logged{}, usererr.Invalid("each entry of prefill", c, "a pair of 1 to 2^24 new tokens and 0 to 2^30 tokens before them")
 		}
 		p.AddPrefill(c[0], c[1])
 		p.Sampled++

@@ -2,9 +2,10 @@ package fit
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Sample pairs the unweighted parts of a predicted time with the measured time, in any unit.
@@ -29,7 +30,7 @@ type Prior struct {
 // proportion to the part's mean time share. Huber weights limit the influence of outliers.
 func Solve(samples []Sample, p Prior) ([]float64, error) {
 	if len(samples) == 0 {
-		return nil, errors.New("no samples")
+		return nil, usererr.New("there are no samples to fit")
 	}
 	n := len(p.Weights)
 	trust := make([]float64, len(samples))

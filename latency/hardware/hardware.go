@@ -2,6 +2,7 @@ package hardware
 
 import (
 	"bytes"
+	_ "embed"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -10,9 +11,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
-
-	_ "embed"
 )
 
 // GPU holds the peak rates and sizes of a GPU. Unknown or absent values are 0.
@@ -127,13 +127,19 @@ func count(r *table.Row, column string, otherwise int) int {
 func (g *GPU) check() error {
 	switch {
 	case g.Name == "":
-		return fmt.Errorf("name: empty")
-	case g.BF16 <= 0, g.Bandwidth <= 0, g.Memory <= 0:
-		return fmt.Errorf("bf16_tflops %v, hbm_gbps %v, memory_bytes %v: want numbers above 0", g.BF16/1e12, g.Bandwidth/1e9, g.Memory)
-	case g.Node < 0, g.Devices < 0:
-		return fmt.Errorf("node %d, devices %d: want at least 1, or empty cells", g.Node, g.Devices)
+		return usererr.New("the column name is empty")
+	case g.BF16 <= 0:
+		return usererr.Invalid("bf16_tflops", g.BF16/1e12, "above 0")
+	case g.Bandwidth <= 0:
+		return usererr.Invalid("hbm_gbps", g.Bandwidth/1e9, "above 0")
+	case g.Memory <= 0:
+		return usererr.Invalid("memory_bytes", g.Memory, "above 0")
+	case g.Node < 0:
+		return usererr.Invalid("node", g.Node, "empty or at least 1")
+	case g.Devices < 0:
+		return usererr.Invalid("devices", g.Devices, "empty or at least 1")
 	case g.Domain < 1:
-		return fmt.Errorf("domain %d: want at least 1", g.Domain)
+		return usererr.Invalid("domain", g.Domain, "at least 1")
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Find looks a GPU up by name or alias, or as people and drivers write it: by its number, with an
@@ -28,7 +30,7 @@ func Find(name string) (GPU, error) {
 	asked := describe(name)
 	matches := lists.Where(cards(), func(c card) bool { return c.matches(asked) })
 	if matches == nil {
-		return GPU{}, &invalid.Name{Kind: "GPU", Name: name, Want: advise(name, asked.product)}
+		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPU(name, asked.product)}
 	}
 	usual := slices.IndexFunc(matches, func(c card) bool { return slices.Contains(c.names, description{product: asked.product}) })
 	return matches[max(0, usual)].GPU, nil
@@ -132,12 +134,14 @@ var notCovered = []struct{ pattern, what string }{
 	{`apple|\bmac|\bm[1-5]\b`, "Apple's chips"},
 }
 
-// advise says what to give in place of an unknown name.
-func advise(name, product string) string {
-	const orFile = ", or a .csv file with one"
+// unknownGPU says what to give in place of an unknown name.
+func unknownGPU(name, product string) *usererr.Error {
+	const listGPUs = "For a GPU of your own, give a .csv file. To list the catalogue, run: reprise catalog gpus"
 	for _, n := range notCovered {
 		if regexp.MustCompile(n.pattern).MatchString(strings.ToLower(name)) {
-			return "another GPU (see: reprise catalog gpus), or a .csv file with measured figures: " + n.what + " are not covered, because a data sheet does not predict their speed"
+			return usererr.New("%q cannot be simulated: %s are not covered", name, n.what).
+				Because("a data sheet does not predict their speed").
+				Remedy("Give a .csv file with measured figures, or choose another GPU from: reprise catalog gpus")
 		}
 	}
 	var all, variants, related []string
@@ -147,7 +151,7 @@ func advise(name, product string) string {
 		all = append(all, c.Name)
 		if slices.ContainsFunc(c.names, func(own description) bool { return own.product == product }) {
 			variants = append(variants, fmt.Sprintf("%s (%g GB)", c.Name, c.gib))
-			export = cmp.Or(export, " (edit the output of: reprise catalog gpus "+c.Name+" --csv)")
+			export = cmp.Or(export, "reprise catalog gpus "+c.Name+" --csv")
 		}
 		own := c.names[0].product
 		number := digits.FindString(own)
@@ -157,13 +161,20 @@ func advise(name, product string) string {
 			related = append(related, c.Name)
 		}
 	}
+
+	unknown := usererr.Unknown("", "GPU", name, nil)
 	switch {
 	case variants != nil:
-		return "a memory size and form factor that the catalogue has: " + strings.Join(variants, ", ") + orFile + export
+		return usererr.New("the catalogue has no GPU with the memory size and form factor of %q", name).
+			Remedy("Use %s.", usererr.Or(variants)).
+			Remedy("Or give a .csv file of your own, edited from the output of: %s", export)
 	case related != nil:
-		return "one of the catalogue, such as " + strings.Join(related, ", ") + " (see: reprise catalog gpus)" + orFile
+		return usererr.New("%w. Did you mean %s?", unknown, usererr.Or(related)).Remedy(listGPUs)
 	case digits.MatchString(product) && product[0] <= '9':
 		product = "rtx-" + product
 	}
-	return "one of " + invalid.Among(product, all, "reprise catalog gpus") + orFile
+
+	const numNearest = 4
+	nearest := spelling.NearestByBeginning(product, all)[:numNearest]
+	return unknown.Remedy("Use a known one, such as %s.", usererr.Or(nearest)).Remedy(listGPUs)
 }

@@ -3,13 +3,13 @@ package kernel
 import (
 	"bytes"
 	_ "embed"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -85,7 +85,7 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 		}
 		for _, column := range []string{"launch_us", "side", "ramp", "fill", "best"} {
 			if r.Optional(column) < 0 {
-				r.Fail(column, r.Text(column), "a number, at least 0")
+				r.Fail(column, r.Text(column), "a number of at least 0")
 			}
 		}
 		rows = append(rows, row)
@@ -203,7 +203,7 @@ func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format,
 			}
 		}
 	}
-	return Law{}, fmt.Errorf("no law for %s in %s on %s, and none to borrow", class, format.Name, g.Name)
+	return Law{}, usererr.New("no kernel times are known for %s in %s on %s, or on a similar GPU", class, format.Name, g.Name)
 }
 
 // adapted returns a row's law for a GPU and format.
@@ -331,7 +331,7 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 		}
 	}
 	if best == nil {
-		return Message{}, fmt.Errorf("no law for %s on %s, and none to borrow", class, g.Name)
+		return Message{}, usererr.New("no kernel times are known for %s on %s, or on a similar GPU", class, g.Name)
 	}
 	law := best.law
 	law.Borrowed = best.gpu.Name != g.Name || best.ranks < ranks

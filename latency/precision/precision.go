@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // Unit is a GPU's matrix unit for one precision. Each has its own peak FLOP/s.
@@ -72,7 +73,8 @@ func Find(name string) (Format, error) {
 			return f, nil
 		}
 	}
-	return Format{}, &invalid.Name{Kind: "number format", Name: name, Want: "one of " + strings.Join(Names(), ", ")}
+	unknown := usererr.Unknown("", "number format", name, nil).Remedy("Use %s.", usererr.Or(Names()))
+	return Format{}, &invalid.Name{Name: name, Wording: unknown}
 }
 
 // Names lists the formats.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -58,7 +59,8 @@ func checkMeasuredFor(folder string, s *roofline.Setup) error {
 	}
 	for _, f := range d.fields(s) {
 		if f.measured != "" && f.measured != "0" && !f.same {
-			return fmt.Errorf("measured with %s %s, says %s: want tables for this run's %s", f.name, f.measured, source, f.run)
+			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s", f.name, f.measured, source, f.run).
+				Remedy("Run with the measured value, or use tables that were measured for this deployment.")
 		}
 	}
 	return nil

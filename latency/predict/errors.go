@@ -2,29 +2,64 @@ package predict
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// settingError attributes err to a setting. An error with several lines gives a [setting.Error] for each.
+// settingError attributes err to a setting. Joined errors give a [setting.Error] each.
 func settingError(field string, value any, err error) error {
-	if path, ok := errors.AsType[*fs.PathError](err); ok {
-		return &setting.Error{Field: field, Value: value, Want: fmt.Sprintf("a file that can be read: %v", path.Err), Cause: err}
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		unreadable := usererr.New("%s needs the file %s, which cannot be read (%v)", usererr.This, pathErr.Path, pathErr.Err)
+		return invalid.Setting(field, value, unreadable.Wrap(err))
 	}
 	if unknown, ok := errors.AsType[*invalid.Name](err); ok && unknown.Name == value {
-		return &setting.Error{Field: field, Value: value, Want: unknown.Want, Cause: err}
+		named := invalid.Setting(field, value, usererr.New("%s: %w", usererr.This, err))
+		named.Want = unknown.Wording.Expectation()
+		return named
 	}
 	if size, ok := errors.AsType[*invalid.Layout](err); ok { // its key may lie in another section, so the caller needs the type
 		_, name, _ := strings.Cut(size.Key, ".")
-		return &setting.Error{Field: name, Cause: err}
+		return invalid.Setting(name, nil, size.Wording.Wrap(err))
 	}
+
+	joined, isJoined := err.(interface{ Unwrap() []error })
+	if !isJoined {
+		return &setting.Error{Field: field, Value: value, Cause: err}
+	}
+
 	var p setting.Problems
-	for line := range strings.SplitSeq(err.Error(), "\n") {
-		p.Add(&setting.Error{Field: field, Value: value, Cause: errors.New(line)})
+	for _, part := range joined.Unwrap() {
+		p.Add(settingError(field, value, part))
 	}
 	return p.Err()
+}
+
+// notSet is the value in the error of a missing setting.
+const notSet = "not set"
+
+// The settings that name the hardware.
+const (
+	gpuSetting   = usererr.Sibling("gpu")
+	modelSetting = usererr.Sibling("model_name")
+)
+
+// missingGPU is the message for a model without a GPU.
+func missingGPU() *usererr.Error {
+	return usererr.Missing("GPU").Remedy("Add one, such as %s. To list them, run: reprise catalog gpus", gpuSetting.To("h100-sxm"))
+}
+
+// missingModel is the message for a GPU without a model.
+func missingModel() *usererr.Error {
+	return usererr.Missing("model").
+		Remedy("Add one, such as %s. To list them, run: reprise catalog models", modelSetting.To("llama-3.1-8b"))
+}
+
+// needsHardware is the message for something that works only with a GPU and a model.
+func needsHardware(subject any) *usererr.Error {
+	return usererr.Needs(subject, "a GPU and a model").
+		Remedy("Add those that were measured, such as %s %s.", gpuSetting.To("h100-sxm"), modelSetting.To("llama-3.1-8b"))
 }

@@ -1,11 +1,12 @@
 package predict
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -26,9 +27,16 @@ func checkExchange(s latency.Settings, p *setting.Problems) {
 	for x := range work.Exchanges {
 		names = append(names, x.String())
 	}
-	p.Check(s.AllToAll == "" || slices.Contains(names, s.AllToAll), "all2all_backend", s.AllToAll, "one of "+strings.Join(names, ", "))
-	p.Check(!s.TwoBatches || s.AllToAll == "" || strings.HasPrefix(s.AllToAll, "deepep"),
-		"two_batch_overlap", true, "false, or a deepep method in all2all_backend: the engines overlap no other")
+	if s.AllToAll != "" && !slices.Contains(names, s.AllToAll) {
+		p.Add(invalid.Setting("all2all_backend", s.AllToAll, usererr.Unknown(usererr.This, "method", s.AllToAll, names)))
+	}
+
+	if s.TwoBatches && s.AllToAll != "" && !strings.HasPrefix(s.AllToAll, "deepep") {
+		method := usererr.Sibling("all2all_backend")
+		conflict := usererr.New("%s works only with DeepEP, but %s is %s", usererr.This, method, s.AllToAll).
+			Remedy("Use %s, or remove one of the two settings.", method.To("deepep_low_latency"))
+		p.Add(invalid.Setting("two_batch_overlap", true, conflict))
+	}
 }
 
 // NoAllToAll says why a deployment has no choice of an all-to-all method, or returns "" if it has.
@@ -56,9 +64,13 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 	named, _ := work.FindExchange(s.AllToAll)
 	switch n := w.Layout.ExpertEP; {
 	case named == work.OneSided && w.Domain > 0 && n > w.Domain:
-		return &setting.Error{Field: "all2all_backend", Value: s.AllToAll, Want: fmt.Sprintf("a deepep method: the link of %s joins %d GPUs, not %d", g.Name, w.Domain, n)}
+		tooWide := usererr.New("%s cannot be %s over %d GPUs", usererr.This, s.AllToAll, n).
+			Because("the link of %s joins only %d", g.Name, w.Domain).
+			Remedy("Use DeepEP, such as %s.", usererr.This.To("deepep_low_latency"))
+		return invalid.Setting("all2all_backend", s.AllToAll, tooWide)
 	case s.TwoBatches && d.Backend == "trtllm":
-		return &setting.Error{Field: "two_batch_overlap", Value: true, Want: "false: only vLLM and SGLang have it"}
+		unsupported := usererr.New("%s applies only to vLLM and SGLang, but the engine is TensorRT-LLM", usererr.This)
+		return invalid.Setting("two_batch_overlap", true, unsupported.Remedy("Remove the setting."))
 	case s.AllToAll == serversOwn && w.Layout.DP > 1:
 		w.Exchange = serverExchange(w, d, g)
 	case s.AllToAll != "":

@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/setting"
@@ -25,7 +27,8 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 	}
 	x, ranks := work.MixtureOf(d.Model), d.Layout.ExpertEP
 	if x.Layers == 0 {
-		return &setting.Error{Field: "experts", Value: "set", Want: "nothing: " + d.Model.Name + " is not a mixture of experts"}
+		dense := usererr.New("%s applies only to a mixture of experts, but %s is a dense model", usererr.This, d.Model.Name)
+		return invalid.Setting("experts", "set", dense.Remedy("Remove the setting."))
 	}
 	var p setting.Problems
 	p.Check(e.InHost <= x.Experts, "experts.in_host", e.InHost, fmt.Sprintf("at most the %d experts of a layer", x.Experts))
@@ -57,7 +60,9 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 	}
 	d.Placement.About, d.Placement.Host = aboutExperts(e, d.Routing), cmp.Or(e.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
-		return &setting.Error{Field: "experts.host_gbps", Value: "not set", Want: "a speed: the host link of this GPU is not known"}
+		unknownLink := usererr.New("experts in host memory need the speed of the host link, which is not known for this GPU").
+			Remedy("Give it in GB/s, such as %s.", usererr.This.To(25))
+		return invalid.Setting("experts.host_gbps", notSet, unknownLink)
 	}
 	return nil
 }
@@ -99,7 +104,7 @@ func readJSON(path string, into any, example string) error {
 	}
 	text = textfile.JSON(text)
 	if len(bytes.TrimSpace(text)) == 0 {
-		return errors.New("an empty file: want JSON such as " + example)
+		return usererr.New("the file is empty").Remedy("Write JSON such as %s", example)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
@@ -110,11 +115,11 @@ func readJSON(path string, into any, example string) error {
 		if at == nil {
 			return nil
 		}
-		err = fmt.Errorf("line %d: null in a list", line(int64(at[1])))
+		err = usererr.New("line %d has null in a list", line(int64(at[1])))
 	} else if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = fmt.Errorf("line %d: %s: a JSON %s", line(e.Offset), cmp.Or(e.Field, "the file"), e.Value)
+		err = usererr.New("line %d: %s cannot be a JSON %s", line(e.Offset), cmp.Or(e.Field, "the file"), e.Value)
 	} else if e, ok := errors.AsType[*json.SyntaxError](err); ok {
-		err = fmt.Errorf("line %d: %w", line(e.Offset), err)
+		err = usererr.New("line %d is not valid JSON (%w)", line(e.Offset), err)
 	}
-	return fmt.Errorf("%w: want JSON such as %s", err, example)
+	return usererr.Of(err).Remedy("Write JSON such as %s", example)
 }

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Memory is [Memory] on the loaded GPU and model.
@@ -31,7 +32,7 @@ func (l *Loader) Memory(s latency.Settings, d latency.Deployment, m capacity.Set
 	}
 	b, err := capacity.Plan(spread, &gpu, m)
 	if err != nil {
-		return b, &setting.Error{Field: "gpu", Value: s.GPU, Want: fmt.Sprint("more memory: ", err), Cause: err}
+		return b, invalid.Setting("gpu", s.GPU, usererr.Of(err))
 	}
 	return b, nil
 }

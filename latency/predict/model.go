@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -53,7 +53,8 @@ func lookUp(name string) (*arch.Model, error) {
 	if id, revision := hub.CutRevision(name); revision != "" {
 		files := hub.Cached(name)
 		if files == nil {
-			return nil, fmt.Errorf("%s: the Hugging Face cache lacks that revision; to download it, run: hf download %s config.json --revision %s", name, id, revision)
+			return nil, usererr.New("the Hugging Face cache lacks the revision %s", name).
+				Remedy("To download it, run: hf download %s config.json --revision %s", id, revision)
 		}
 		return checkpoint.Read(name, "", files)
 	}
@@ -78,7 +79,8 @@ func lookUp(name string) (*arch.Model, error) {
 			return builtIn, nil
 		}
 		if err == nil && checkpoint.LacksFormat(m) {
-			return nil, fmt.Errorf("%s: the Hugging Face cache lacks its quantization config; to download it, run: reprise catalog add %[1]s", name)
+			return nil, usererr.New("the Hugging Face cache lacks the quantization config of %s", name).
+				Remedy("To download it, run: reprise catalog add %s", name)
 		}
 		return m, err
 	}
@@ -170,7 +172,7 @@ func AddModel(path string, m *arch.Model) error {
 	_, unknown := arch.Find(m.Name)
 	builtIn := unknown == nil && m.Name != checkpoint.ID(m)
 	if builtIn || slices.ContainsFunc(added, named(m.Name)) {
-		return fmt.Errorf("name %s: want one that the catalogue does not have yet (--name)", m.Name)
+		return usererr.New("the catalogue already has a model named %s", m.Name).Remedy("Choose another name with --name.")
 	}
 	old, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file
 	text := bytes.NewBuffer(bytes.TrimSpace(old))

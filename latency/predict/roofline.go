@@ -3,6 +3,7 @@ package predict
 import (
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/setting"
@@ -34,8 +35,12 @@ func (l *Loader) newRoofline(s latency.Settings, d latency.Deployment) (latency.
 
 // checkHardware validates the hardwareKeys.
 func checkHardware(s latency.Settings, p *setting.Problems) {
-	p.Check(s.GPU != "", "gpu", "not set", "a GPU for the model to run on, such as h100-sxm (see: reprise catalog gpus)")
-	p.Check(s.ModelName != "", "model_name", "not set", "a language model to run on the GPU, such as llama-3.1-8b (see: reprise catalog models)")
+	if s.GPU == "" {
+		p.Add(invalid.Setting("gpu", notSet, missingGPU()))
+	}
+	if s.ModelName == "" {
+		p.Add(invalid.Setting("model_name", notSet, missingModel()))
+	}
 	checkOptions(s, p)
 }
 
@@ -44,18 +49,18 @@ func checkOptions(s latency.Settings, p *setting.Problems) {
 	p.Under("experts", s.Experts.Validate())
 	checkExchange(s, p)
 	_, known := routings[s.Routing]
-	p.Check(known, "routing", s.Routing, "one of recorded, random, uniform")
-	p.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "one of auto, engine, off")
+	p.Check(known, "routing", s.Routing, "recorded, random or uniform")
+	p.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "auto, engine or off")
 	p.Check(slices.Contains([]string{"", "trtllm", withMXFP8, "cutlass", "triton", "marlin"}, s.MoEBackend),
-		"moe_backend", s.MoEBackend, "one of trtllm, trtllm_mxfp8, cutlass, triton, marlin")
+		"moe_backend", s.MoEBackend, "trtllm, trtllm_mxfp8, cutlass, triton or marlin")
 	p.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
 	if n := s.GraphTokens; n != nil {
-		p.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "a number from 0 to 1048576")
+		p.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")
 	}
 	if s.PromptGraphTokens != nil {
 		n := *s.PromptGraphTokens
-		p.Check(n >= 0 && n <= 1<<20, "max_prefill_cudagraph_size", n, "a number from 0 to 1048576")
+		p.Check(n >= 0 && n <= 1<<20, "max_prefill_cudagraph_size", n, "from 0 to 1,048,576 tokens")
 	}
-	p.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "a number of stages above 0")
-	p.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "a number of groups above 0")
+	p.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "at least 1")
+	p.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "at least 1")
 }

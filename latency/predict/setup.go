@@ -9,6 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -16,7 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/latency/work"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Hardware reports whether s names a GPU and a language model, which determine the memory.
@@ -36,10 +37,12 @@ func GPU(name string) (hardware.GPU, error) {
 		return hardware.GPU{}, err
 	}
 	if len(list) != 1 {
-		return hardware.GPU{}, fmt.Errorf("%s: %d GPUs: want one", name, len(list))
+		return hardware.GPU{}, usererr.New("the file %s must describe one GPU, but describes %d", name, len(list)).
+			Remedy("For an example, run: reprise catalog gpus h100-sxm --csv")
 	}
 	if known := hardware.Generations(); !slices.Contains(known, list[0].Generation) {
-		return hardware.GPU{}, fmt.Errorf("%s: generation: %q: want the generation whose kernels it runs: %s", name, list[0].Generation, strings.Join(known, ", "))
+		return hardware.GPU{}, usererr.Invalid("the column generation", list[0].Generation, usererr.Or(known)).At(name).
+			Remedy("Name the generation whose kernels the GPU runs.")
 	}
 	return list[0], nil
 }
@@ -94,8 +97,9 @@ func checkSize(m *arch.Model, s latency.Settings) error {
 		return nil
 	}
 	if least, most := checkpoint.Sizes(m); size < least || size > most {
-		want := fmt.Sprintf("the bytes of all weight files of %s, from %.3g to %.3g", m.Name, float64(least), float64(most))
-		return &setting.Error{Field: "checkpoint_bytes", Value: size, Want: want}
+		valid := fmt.Sprintf("from %.3g to %.3g bytes for %s", float64(least), float64(most), m.Name)
+		return invalid.Setting("checkpoint_bytes", size, usererr.Invalid(usererr.This, size, valid).
+			Remedy("Give the size of all weight files in bytes, or remove the setting."))
 	}
 	return nil
 }
@@ -167,7 +171,9 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 		return made, err
 	}
 	if n := made.Deployment.Layout.GPUs(); n > 1 && made.GPU.Link == 0 {
-		return made, &setting.Error{Field: "gpu", Value: s.GPU, Want: fmt.Sprintf("its link_gbps, needed for collectives over %d GPUs", n)}
+		noLink := usererr.New("the GPU %s has no link_gbps, which collectives over %d GPUs need", s.GPU, n).
+			Remedy("Give that column a value in the GPU's .csv file, or use one GPU for each instance.")
+		return made, invalid.Setting("gpu", s.GPU, noLink)
 	}
 	name := s.Engine
 	if name == "" {

@@ -2,9 +2,9 @@ package predict
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -22,8 +22,9 @@ func (s strict) check(later int, ranks ...latency.Pass) error {
 		ranks[i].Advance(int64(max(0, later)))
 	}
 	if p, operator := s.Unmeasured(ranks); p != nil {
-		return fmt.Errorf("%s: %s was not measured for a forward pass of %d prompt tokens after %d cached ones and %d decodes over %d tokens: "+
-			"want tables that cover it, or latency.outside=analytic", s.folder, operator, p.PrefillNew, p.PrefillBefore, p.DecodeSeqs, p.DecodeContext)
+		return usererr.New("%s was not measured for a forward pass of %d prompt tokens after %d cached ones and %d decodes over %d tokens",
+			operator, p.PrefillNew, p.PrefillBefore, p.DecodeSeqs, p.DecodeContext).At(s.folder).
+			Remedy("Use tables that cover it, or estimate such passes with --set latency.outside=analytic.")
 	}
 	return nil
 }

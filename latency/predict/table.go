@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/profile"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -22,10 +24,22 @@ func init() {
 
 // checkTable validates the settings of the table model.
 func checkTable(s latency.Settings, p *setting.Problems) {
-	p.Check(s.Path != "", "path", "not set", "a folder of measured operators, or a file of measured forward passes")
-	p.Check((s.GPU == "") == (s.ModelName == ""), "gpu", s.GPU, "gpu and model_name together, or neither")
-	p.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside), "outside", s.Outside, "one of analytic, clamp, error")
-	p.Check(s.Outside != "analytic" || Hardware(s), "outside", s.Outside, "gpu and model_name, which the roofline needs")
+	if s.Path == "" {
+		missing := usererr.Needs("the latency model table", "a folder of measured operators, or a file of measured forward passes")
+		p.Add(invalid.Setting("path", notSet, missing.Remedy("Add %s.", usererr.This.To("PATH"))))
+	}
+
+	switch {
+	case s.GPU == "" && s.ModelName != "":
+		p.Add(invalid.Setting("gpu", s.GPU, missingGPU().Remedy("Or remove %s.", modelSetting)))
+	case s.GPU != "" && s.ModelName == "":
+		p.Add(invalid.Setting("gpu", s.GPU, missingModel().Remedy("Or remove %s.", gpuSetting)))
+	}
+
+	p.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside), "outside", s.Outside, "analytic, clamp or error")
+	if s.Outside == "analytic" && !Hardware(s) {
+		p.Add(invalid.Setting("outside", s.Outside, needsHardware(usererr.Words("the value analytic of %s", usererr.This))))
+	}
 	checkOptions(s, p)
 }
 
@@ -39,7 +53,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 		return l.newPasses(s, d)
 	}
 	if !Hardware(s) {
-		return nil, &setting.Error{Field: "gpu", Value: "not set", Want: "gpu and model_name: operator tables apply to one model on one GPU"}
+		return nil, invalid.Setting("gpu", notSet, needsHardware("a folder of operator tables"))
 	}
 	setup, err := l.Setup(s, d)
 	if err != nil {

@@ -46,7 +46,7 @@ func addKernel(p *Operators, r *table.Row) {
 		return
 	}
 	if min(size[0], size[1], size[2], length, float64(k.head)) < 1 {
-		r.Fail("batch_size", r.Text("batch_size"), "sequences, heads and tokens, at least 1 of each")
+		r.Fail("batch_size", r.Text("batch_size"), "at least 1, like the heads and tokens of its row")
 		return
 	}
 	if p.kernels[k] == nil {

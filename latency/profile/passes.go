@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -50,14 +51,15 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 		case tokens > 0 && decodes == 0:
 			p.prefill.Add([]float64{tokens, read}, ms)
 		default:
-			row.Fail("new_tokens", row.Text("new_tokens"), "exactly one of decode_seqs and new_tokens above 0")
+			row.Fail("new_tokens", row.Text("new_tokens"), "above 0 if decode_seqs is 0, and 0 otherwise")
 		}
 	}
 	if err := t.Err(); err != nil {
 		return nil, err
 	}
 	if p.decode.Len() == 0 || p.prefill.Len() == 0 {
-		return nil, fmt.Errorf("%s: %d forward passes of decodes, %d of prompts: want both", file, p.decode.Len(), p.prefill.Len())
+		return nil, usererr.New("the table needs both kinds of forward passes, but has %d of decodes and %d of prompts",
+			p.decode.Len(), p.prefill.Len()).At(file)
 	}
 	return p, nil
 }
@@ -78,7 +80,8 @@ func (p *Passes) Cost(q *latency.Pass) (latency.Duration, error) {
 	ms, from := p.lookup(q)
 	if from >= latency.Held {
 		if p.options.Strict {
-			return latency.Duration{}, fmt.Errorf("%s: forward pass %+v lies outside the measured range", p.name, *q)
+			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *q).At(p.name).
+				Remedy("Use a table that covers it, or allow such passes with --set latency.outside=clamp.")
 		}
 		if p.options.Else != nil {
 			return p.options.Else.Cost(q)

@@ -1,7 +1,6 @@
 package profile
 
 import (
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -53,7 +53,7 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 	}
 	slices.Sort(paths)
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("%s: no .csv files: want tables of measured operators", folder)
+		return nil, usererr.New("the folder %s holds no .csv files", folder).Remedy("Give a folder with tables of measured operators.")
 	}
 	p := newOperators(d, g)
 	for _, path := range paths {
@@ -91,7 +91,7 @@ func (p *Operators) read(file string, r io.Reader, kinds []kind) error {
 			continue
 		}
 		if t.Len() == 0 {
-			return fmt.Errorf("%s: only a header: want measured rows", file)
+			return usererr.New("%s has only a header", file).Remedy("Add the measured rows, or remove the file.")
 		}
 		for row := range t.Rows() {
 			p.Rows++
@@ -103,7 +103,8 @@ func (p *Operators) read(file string, r io.Reader, kinds []kind) error {
 	for _, k := range kinds {
 		known = append(known, strings.Join(k.columns, ","))
 	}
-	return fmt.Errorf("%s: columns %s: want one of the kinds %s", file, strings.Join(t.ShownHeader(), ","), strings.Join(known, "; "))
+	return usererr.New("the columns %s match no kind of operator table", strings.Join(t.ShownHeader(), ",")).At(file).
+		Remedy("Use one of these headers: %s", strings.Join(known, "; "))
 }
 
 // addLayer adds one part of a layer. GEMMs extrapolate with their speed-of-light time, other parts
@@ -208,7 +209,7 @@ func addExperts(p *Operators, r *table.Row) {
 		}
 	}
 	if p.d.Model.Routed() == nil {
-		r.Fail("activated_experts", r.Text("activated_experts"), "no table of experts: "+p.d.Model.Name+" has none")
+		r.Fail("activated_experts", r.Text("activated_experts"), "absent, since "+p.d.Model.Name+" has no experts")
 		return
 	}
 	point := []float64{r.Number("tokens"), r.Number("activated_experts")}
@@ -231,7 +232,7 @@ func addProduct(p *Operators, r *table.Row) {
 	}
 	size, rows := Size{r.Number("n"), r.Number("k")}, r.Number("m")
 	if min(size[0], size[1], rows) < 1 {
-		r.Fail("m", r.Text("m"), "m, n and k of at least 1")
+		r.Fail("m", r.Text("m"), "at least 1, like n and k")
 		return
 	}
 	p.addSite(p.products[f.Name], size, rows, r)

@@ -2,14 +2,14 @@ package roofline
 
 import (
 	"bytes"
+	_ "embed"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/hardware"
-
-	_ "embed"
 )
 
 // Engine is a preset that describes a serving engine's host overhead and kernel choices.
@@ -85,7 +85,8 @@ func FindEngine(name string) (Engine, error) {
 		}
 		names = append(names, e.Name)
 	}
-	return Engine{}, &invalid.Name{Kind: "engine", Name: name, Want: "one of " + invalid.Among(name, names, "reprise help config latency.engine")}
+	unknown := usererr.Unknown("", "engine", name, names).Remedy("For what they stand for, run: reprise help config latency.engine")
+	return Engine{}, &invalid.Name{Name: name, Wording: unknown}
 }
 
 // readEngines reads presets in the format of the embedded engines.csv.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -113,8 +114,10 @@ func New(d Deployment) (*Deployment, error) {
 	return &d, nil
 }
 
-func badSize(key, format string, args ...any) error {
-	return &invalid.Layout{Key: key, Text: fmt.Sprintf(format, args...)}
+// badSize refuses a parallel size. The format continues "KEY must".
+func badSize(key string, size int, format string, args ...any) error {
+	rule := fmt.Sprintf(format, args...)
+	return &invalid.Layout{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
 }
 
 // check returns an error if the layout cannot shard the model.
@@ -122,26 +125,27 @@ func (d *Deployment) check() error {
 	l := d.Layout
 	for _, n := range []int{l.TP, l.DP, l.PP, l.ExpertTP, l.ExpertEP} {
 		if n < 1 || n > 1<<12 {
-			return fmt.Errorf("layout %+v: want numbers of GPUs from 1 to 4096", l)
+			return usererr.New("each parallel size must be from 1 to 4,096, but the layout has TP %d, DP %d, PP %d, EP %d and expert TP %d",
+				l.TP, l.DP, l.PP, l.ExpertEP, l.ExpertTP)
 		}
 	}
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
-		return badSize("engine.decode_context_parallel_size", "the context over %d of %d GPUs: want a number that divides them", l.DCP, l.TP)
+		return badSize("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)
 	}
 	moe := d.Model.MoE()
 	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
-		return badSize("latency.expert_parallel_size", "experts over %d × %d GPUs, attention over %d × %d: want the same GPUs", l.ExpertTP, l.ExpertEP, l.TP, l.DP)
+		return badSize("latency.expert_parallel_size", l.ExpertEP, "divide the number of GPUs, %d (TP %d × DP %d)", l.StageGPUs(), l.TP, l.DP)
 	}
 	if depth := d.Model.Depth(); depth < l.PP {
-		return badSize("latency.pipeline_parallel_size", "%d layers over %d pipeline stages: want a layer for each", depth, l.PP)
+		return badSize("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s", depth, d.Model.Name)
 	}
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%l.TP != 0 {
-			return badSize("engine.tensor_parallel_size", "%d heads over %d GPUs: want a number that divides them", h, l.TP)
+			return badSize("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s", h, d.Model.Name)
 		}
 		if f.Experts > 0 && f.Experts < l.ExpertEP {
-			return badSize("latency.expert_parallel_size", "%d experts over %d groups of GPUs: want an expert for each", f.Experts, l.ExpertEP)
+			return badSize("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s", f.Experts, d.Model.Name)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -33,7 +34,7 @@ type Load struct {
 // shares comes from [Mixture.Probabilities].
 func (x Mixture) Place(layers []LayerPlacement, ranks int, shares *latency.RoutingProfile) (*Placement, error) {
 	if len(layers) != 1 && len(layers) != x.Layers {
-		return nil, fmt.Errorf("layers: %d: want 1 or the model's %d", len(layers), x.Layers)
+		return nil, usererr.New("the placement must have 1 layer or the model's %d, but has %d", x.Layers, len(layers))
 	}
 	p := &Placement{Mixture: x, ranks: ranks}
 	for l := range x.Layers {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -83,19 +84,19 @@ type replica struct {
 // replicas validates a layer's placement and returns its replicas.
 func (x Mixture) replicas(p *LayerPlacement, layer, ranks int) (all []replica, err error) {
 	if len(p.Ranks) != ranks {
-		return nil, fmt.Errorf("ranks: %d lists: want %d, the expert_parallel_size", len(p.Ranks), ranks)
+		return nil, usererr.New("ranks must have as many lists as the expert_parallel_size, %d, but has %d", ranks, len(p.Ranks))
 	}
 	placed, copies := slices.Concat(p.Ranks...), make([]int, x.Experts)
 	for _, j := range slices.Concat(placed, p.Host) {
 		if j < 0 || j >= x.Experts {
-			return nil, fmt.Errorf("expert %d: want 0 to %d", j, x.Experts-1)
+			return nil, usererr.Invalid("the number of an expert", j, fmt.Sprint("from 0 to ", x.Experts-1))
 		}
 	}
 	for _, j := range placed {
 		copies[j]++
 	}
 	if j := slices.Index(copies, 0); j >= 0 {
-		return nil, fmt.Errorf("ranks: expert %d is on none: want every expert on a rank", j)
+		return nil, usererr.New("expert %d is on no rank", j).Remedy("Add it to one of the lists in ranks.")
 	}
 	for rank, held := range p.Ranks {
 		for _, j := range held {

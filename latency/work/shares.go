@@ -8,6 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
@@ -76,20 +77,23 @@ func (x Mixture) phase(name string, rows, other [][]float64) (out [][]float64, e
 		rows = other
 	}
 	if len(rows) != 1 && len(rows) != x.Layers {
-		return nil, fmt.Errorf("%s: %d layers: want 1 or the model's %d", name, len(rows), x.Layers)
+		return nil, usererr.New("%s must have 1 layer or the model's %d, but has %d", name, x.Layers, len(rows))
 	}
 	for l := range x.Layers {
 		row, used := rows[l%len(rows)], 0
 		for j, v := range row {
 			if !(v >= 0 && v <= math.MaxFloat32) {
-				return nil, fmt.Errorf("%s[%d][%d]: %v: want a share or a count, at least 0", name, l, j, v)
+				return nil, usererr.Invalid(fmt.Sprintf("%s[%d][%d]", name, l, j), v, "a share or a count of at least 0")
 			}
 			if v > math.SmallestNonzeroFloat32 {
 				used++
 			}
 		}
-		if len(row) != x.Experts || used < x.TopK {
-			return nil, fmt.Errorf("%s[%d]: %d experts, %d in use: want the model's %d, at least %d in use", name, l, len(row), used, x.Experts, x.TopK)
+		if len(row) != x.Experts {
+			return nil, usererr.New("%s[%d] must list the model's %d experts, but lists %d", name, l, x.Experts, len(row))
+		}
+		if used < x.TopK {
+			return nil, usererr.New("%s[%d] must have at least %d experts above 0, but has %d", name, l, x.TopK, used)
 		}
 		out = append(out, inclusion(row, x.TopK))
 	}

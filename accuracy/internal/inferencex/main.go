@@ -7,11 +7,12 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // result is one benchmark of the input.
@@ -67,7 +68,7 @@ func convert(in io.Reader, out io.Writer) error {
 		}
 	}
 	if len(lines) == 1 {
-		return errors.New("no run on AMD GPUs: want InferenceX's benchmarks.json")
+		return usererr.New("the file has no run on AMD GPUs").Remedy("Give InferenceX's benchmarks.json.")
 	}
 	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
 	return err

@@ -45,7 +45,7 @@ func measure(path string) error {
 	name := strings.TrimSuffix(filepath.Base(path), ".csv.gz")
 	words := regexp.MustCompile(`^(.*)_(vllm|sglang|trtllm|cudnn)_`).FindStringSubmatch(name)
 	if words == nil {
-		return fmt.Errorf("%s: want a name such as GPU_vllm_…", path)
+		return fmt.Errorf("%s needs a name such as GPU_vllm_…", path)
 	}
 	g, err := hardware.Find(words[1])
 	if err != nil {

@@ -76,7 +76,7 @@ func sourcesOf(args string) (s config.Sources, err error) {
 	}
 	err = flags.Parse(words)
 	if err == nil && flags.NArg() > 0 {
-		err = fmt.Errorf("%q: want a flag", flags.Arg(0))
+		err = fmt.Errorf("%q is not a flag", flags.Arg(0))
 	}
 	return s, err
 }

@@ -63,7 +63,7 @@ func withSection(path string, section []byte) ([]byte, error) {
 	before, rest, _ := bytes.Cut(text, heading)
 	end := bytes.Index(rest, []byte("\n## "))
 	if end < 0 {
-		return nil, fmt.Errorf("%s: want the heading %q, and another after it", path, heading)
+		return nil, fmt.Errorf("%s needs the heading %q, and another after it", path, heading)
 	}
 	return slices.Concat(before, section, rest[end:]), nil
 }

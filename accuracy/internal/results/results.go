@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // File is the table's path from the root of the repository.
@@ -36,7 +37,7 @@ func Cases() ([]*accuracy.Case, error) {
 	further, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
 	below, _ := filepath.Glob(filepath.Join(folder, "*", "measured.csv"))
 	if len(top)+len(below) == 0 {
-		return nil, fmt.Errorf("%s: %s: want a folder with tables of measurements", outside.MeasurementsVariable, folder)
+		return nil, usererr.Invalid(outside.MeasurementsVariable, folder, "a folder with tables of measurements")
 	}
 	more, err := accuracy.ReadFiles(slices.Concat(top, below, tiers, further))
 	bundled := map[string]bool{}

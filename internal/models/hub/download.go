@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // DefaultEndpoint is the hub's address, unless HF_ENDPOINT gives another.
@@ -41,17 +43,18 @@ func Download(ctx context.Context, id string) (*Files, error) {
 		if files := Cached(id); files != nil {
 			return files, nil
 		}
-		return nil, fmt.Errorf("%s: the Hugging Face cache lacks its config.json, and offline mode is on: want HF_HUB_OFFLINE=0, or the path of that file", id)
+		return nil, usererr.New("the Hugging Face cache lacks the config.json of %s, and offline mode is on", id).
+			Remedy("Set HF_HUB_OFFLINE=0, or give the path of that file.")
 	}
 	endpoint, err := url.Parse(cmp.Or(os.Getenv("HF_ENDPOINT"), DefaultEndpoint))
 	if err != nil || endpoint.Host == "" || !slices.Contains([]string{"http", "https"}, endpoint.Scheme) {
-		return nil, errors.New("HF_ENDPOINT: want a URL that begins with https:// or http://") // its value may hold a password
+		return nil, usererr.New("HF_ENDPOINT must be a URL that begins with https:// or http://") // its value may hold a password
 	}
 	c := client{endpoint: endpoint, token: token(), timeout: defaultTimeout, id: id}
 	if seconds := os.Getenv("HF_HUB_DOWNLOAD_TIMEOUT"); seconds != "" {
 		c.timeout, err = time.ParseDuration(seconds + "s")
 		if err != nil || c.timeout <= 0 {
-			return nil, fmt.Errorf("HF_HUB_DOWNLOAD_TIMEOUT: %q: want seconds above 0", seconds)
+			return nil, usererr.Invalid("HF_HUB_DOWNLOAD_TIMEOUT", seconds, "a number of seconds above 0")
 		}
 	}
 	read := func(name string) ([]byte, error) {
@@ -129,7 +132,7 @@ func (c *client) get(ctx context.Context, name string) ([]byte, error) {
 		return nil, c.failure(err)
 	}
 	if len(text) > maxFile && name != IndexFile {
-		return nil, fmt.Errorf("more than %d MiB: want a model's configuration", maxFile>>20)
+		return nil, usererr.New("the file has more than %d MiB, which is too large for a model's configuration", maxFile>>20)
 	}
 	return text, nil
 }
@@ -137,12 +140,14 @@ func (c *client) get(ctx context.Context, name string) ([]byte, error) {
 // failure describes an error of the network without its URL, which may be signed.
 func (c *client) failure(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: timed out after %v: try again, or raise HF_HUB_DOWNLOAD_TIMEOUT", ErrUnavailable, c.timeout)
+		return usererr.New("%w, because it timed out after %v", ErrUnavailable, c.timeout).
+			Remedy("Try again, or raise HF_HUB_DOWNLOAD_TIMEOUT.")
 	}
 	if outer, ok := errors.AsType[*url.Error](err); ok {
 		err = outer.Err
 	}
-	return fmt.Errorf("%w: %s: check the network and HF_ENDPOINT, or give the path of a config.json", ErrUnavailable, c.hideToken(err.Error()))
+	return usererr.New("%w (%s)", ErrUnavailable, c.hideToken(err.Error())).
+		Remedy("Check the network and HF_ENDPOINT, or give the path of a config.json.")
 }
 
 // refusal explains a status as hf_raise_for_status does. The hub answers 401 for a model that does not exist too.
@@ -155,13 +160,13 @@ func (c *client) refusal(r *http.Response) error {
 	}
 	switch code := r.Header.Get("X-Error-Code"); {
 	case code == "" && r.StatusCode == http.StatusUnauthorized && r.Header.Get("X-Error-Message") == "Invalid credentials in Authorization header":
-		return fmt.Errorf("your token was rejected: set HF_TOKEN to a valid one, or %s=1 for a public model", noToken)
+		return usererr.New("your token was rejected").Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", noToken)
 	case code == "GatedRepo", r.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("the model is gated, or access is denied: accept its terms on its page, and %s", access)
+		return usererr.New("the model is gated, or access is denied").Remedy("Accept its terms on its page, and %s.", access)
 	case code == "RepoNotFound", r.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("no such model, or a private or gated one: check its name, or %s", access)
+		return usererr.New("there is no such model, or it is private or gated").Remedy("Check its name, or %s.", access)
 	case r.StatusCode == http.StatusNotFound:
-		return fmt.Errorf("%w: check the name; for a LoRA adapter, give its base model", os.ErrNotExist)
+		return usererr.New("the %w", os.ErrNotExist).Remedy("Check the name. For a LoRA adapter, give its base model.")
 	}
-	return fmt.Errorf("%w: status %d %s: try again later", ErrUnavailable, r.StatusCode, http.StatusText(r.StatusCode))
+	return usererr.New("%w with status %d %s", ErrUnavailable, r.StatusCode, http.StatusText(r.StatusCode)).Remedy("Try again later.")
 }

@@ -55,7 +55,7 @@ nodes() {
 		NODES=$(printf %s "$NODES" | tr , ' ')
 	fi
 	if [ "$(set -- $NODES; echo $#)" != "$1" ]; then
-		echo "$0: NODES: want the hosts of $1 nodes, separated by spaces" >&2
+		echo "$0: NODES must list the hosts of $1 nodes, separated by spaces" >&2
 		exit 2
 	fi
 }
@@ -116,7 +116,7 @@ func (w *writer) text() []byte {
 	w.writeVariables(&p)
 	withoutHost := ":-0.0.0.0"
 	if w.leavesLoopback() {
-		withoutHost = ":?want an address that the other nodes can reach: your own server listens only on loopback"
+		withoutHost = ":?set it to an address that the other nodes can reach, because your own server listens only on loopback"
 	}
 	return []byte(p.String() + functions(withoutHost) + commands + supervision)
 }
@@ -148,17 +148,17 @@ func (w *writer) writeImages(p *page) {
 func (w *writer) writeVariables(p *page) {
 	for _, c := range w.variables.Checkpoints() {
 		if c.Default == "" {
-			p.line(`: "${%s:?want the Hugging Face id or the path of your checkpoint}"`, c.Name)
+			p.line(`: "${%s:?set it to the Hugging Face id or the path of your checkpoint}"`, c.Name)
 		} else {
 			p.line("%s=${%[1]s:-%s}", c.Name, c.Default)
 		}
 	}
 	for _, v := range w.variables.Required() {
-		want := "the value that it has in your deployment"
+		meaning := "the value that it has in your deployment"
 		if v.For != "" && v.For != v.Name {
-			want = "the value of " + notPlain.ReplaceAllString(v.For, "_")
+			meaning = "the value of " + notPlain.ReplaceAllString(v.For, "_")
 		}
-		p.line(`: "${%s:?want %s}"`, v.Name, want)
+		p.line(`: "${%s:?set it to %s}"`, v.Name, meaning)
 	}
 }
 

@@ -1,7 +1,6 @@
 package recommend
 
 import (
-	"fmt"
 	"reflect"
 
 	"github.com/reprise-sim/reprise/config"
@@ -10,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -25,7 +25,8 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 		return b, nil
 	}
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
-		return nil, fmt.Errorf("--gpu: %s was measured on one GPU type: want one", l.Path)
+		return nil, usererr.New("--gpu names %d GPU types, but %s was measured on one", len(gpus), l.Path).
+			Remedy("Give only the GPU that was measured.")
 	}
 	for _, key := range []string{
 		tunable.GPU, tunable.Model,
@@ -33,7 +34,8 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	} {
 		for _, axis := range axes {
 			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
-				return nil, fmt.Errorf("%s: %s: the times of %s do not depend on it: want variants that each set latency.path too", axis.At, key, l.Path)
+				return nil, usererr.New("%s cannot be varied", key).Because("the times of %s do not depend on it", l.Path).At(axis.At).
+					Remedy("Remove it, or give variants that each set latency.path too.")
 			}
 		}
 	}

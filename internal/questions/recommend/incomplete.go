@@ -4,15 +4,25 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // IncompleteError refuses a question without an SLO or without traffic. It names all that is missing.
 type IncompleteError struct {
-	names, wants, flags []string
+	needs        []string // what is missing, in words
+	flags        []string // with example values
+	lacksTraffic bool
 }
 
-func (e *IncompleteError) Error() string {
-	return strings.Join(e.names, ", ") + ": not given: want " + strings.Join(e.wants, ", and ")
+func (e *IncompleteError) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedy, which the completed command may follow.
+func (e *IncompleteError) Message() *usererr.Error {
+	message := usererr.Needs("sizing a fleet", usererr.And(e.needs))
+	if e.lacksTraffic {
+		return message.Remedy("Name a trace file or describe the traffic, and put your own values into this example")
+	}
+	return message.Remedy("Put your own values into this example")
 }
 
 // Completions returns flags that complete the command, with example values.
@@ -20,26 +30,38 @@ func (e *IncompleteError) Completions() []string { return []string{strings.Join(
 
 // checkComplete returns an [*IncompleteError] or nil.
 func checkComplete(q *Question) error {
-	var e IncompleteError
-	lacks := func(missing bool, name, want, example string) {
-		if missing {
-			e.names = append(e.names, name)
-			e.wants = append(e.wants, want)
-			e.flags = append(e.flags, name+" "+example)
-		}
-	}
 	c := q.Base.Written()
 	hasLog := len(c.Trace.Path) > 0
 	onlyFrontier := q.Frontier && q.Maximize == "" && q.Borders == nil && !q.AutoBorders
-	lacks(c.SLA == nil && !onlyFrontier, "--slo", "the SLO to size the fleet for", "'ttft<=2s,tpot<=50ms'")
-	lacks(!hasLog && c.Trace.Input == nil, "--input", "a request log or the mean prompt length", "1000")
-	lacks(!hasLog && c.Trace.Output == nil, "--output", "the mean output length", "200")
-	if e.names == nil {
+	lacksSLO := c.SLA == nil && !onlyFrontier
+	lacksInput := !hasLog && c.Trace.Input == nil
+	lacksOutput := !hasLog && c.Trace.Output == nil
+	if !lacksSLO && !lacksInput && !lacksOutput {
 		return nil
 	}
-	// Later checks would refuse these, one at a time.
+
+	e := IncompleteError{lacksTraffic: lacksInput && lacksOutput}
+	require := func(isMissing bool, need, flags string) {
+		if isMissing {
+			e.needs = append(e.needs, need)
+			e.flags = append(e.flags, flags)
+		}
+	}
+
+	// Later checks would refuse the hardware and the load, one at a time.
+	isOnePool := !space.HasOwnPools(q.Base)
 	hasLoad := hasLog || q.Base.Mentions("arrival") || q.Base.Mentions("limits")
-	lacks(!hasLoad && !q.Frontier, "--rate", "the load", "2")
-	lacks(space.IsRoofline(q.Base) && c.Latency.GPU == "" && !space.HasOwnPools(q.Base), "--gpu", "a GPU", "h100-sxm")
+	lacksLoad := !hasLoad && !q.Frontier
+	require(isOnePool && !q.Base.Mentions("latency"), "a model", "--model llama-3.1-8b --gpu h100-sxm")
+	require(isOnePool && space.IsRoofline(q.Base) && c.Latency.GPU == "", "a GPU", "--gpu h100-sxm")
+
+	if e.lacksTraffic && lacksLoad {
+		require(true, "traffic", "--input 1000 --output 200 --rate 2")
+	} else {
+		require(lacksInput, "the mean prompt length", "--input 1000")
+		require(lacksOutput, "the mean output length", "--output 200")
+		require(lacksLoad, "a load", "--rate 2")
+	}
+	require(lacksSLO, "an SLO", "--slo 'ttft<=2s,tpot<=50ms'")
 	return &e
 }

@@ -3,14 +3,13 @@ package recommend
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -136,7 +135,9 @@ func checkQuestion(q *Question) error {
 	}
 	sla := cmp.Or(q.Base.Written().SLA, &metrics.SLA{})
 	if q.Maximize == sweep.Concurrency && q.Base.Written().Arrival.Capped() {
-		return errors.New("--concurrency: max: want no --rate or --arrival: they set the load, which a higher concurrency does not raise")
+		return usererr.New("--concurrency max cannot be used with --rate or --arrival").
+			Because("they set the load, which a higher concurrency does not raise").
+			Remedy("Remove them, or search with --rate max instead.")
 	}
 	classes := []string{""}
 	for _, c := range sla.OwnTargets() {
@@ -144,20 +145,25 @@ func checkQuestion(q *Question) error {
 	}
 	for _, class := range classes {
 		if b := sla.For(class); b.TTFTMs == nil && b.E2EMs == nil && b.ITLMs != nil && !sla.BoundsTasks() {
-			return fmt.Errorf("--slo: %v: want an SLO on ttft or e2e as well: without one, a fleet can meet the SLO while its requests wait for minutes", b)
+			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", b).
+				Because("a fleet could meet it while requests wait for minutes").
+				Remedy("Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *b.ITLMs)
 		}
 	}
 	axes := slices.Concat(q.Axes, q.Also)
 	for _, key := range []string{"trace", "arrival", "limits", "sla", "metrics", "cluster.scaling", "cluster.faults"} {
 		for _, axis := range axes {
 			if (sweep.Grid{axis}).Sets(q.Base, key) {
-				return fmt.Errorf("%s: %s: want keys of a fixed fleet: all candidates get the same work and SLO; reprise sweep varies any key", axis.At, axis.Name)
+				return usererr.New("%s cannot be varied", axis.Name).At(axis.At).
+					Because("all candidates are fixed fleets with the same traffic and SLO").
+					Remedy("Remove it, or use reprise sweep, which varies any key.")
 			}
 		}
 	}
 	for _, axis := range axes {
 		if space.IsCount(axis.Name) {
-			return fmt.Errorf("%s: %s: want another key: the search sets the numbers of instances, and --max-gpus limits them", axis.At, axis.Name)
+			return usererr.New("%s cannot be varied", axis.Name).Because("the search sets the numbers of instances").At(axis.At).
+				Remedy("Remove it. To limit the fleet, use --max-gpus.")
 		}
 	}
 	return nil

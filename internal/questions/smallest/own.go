@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -54,7 +55,7 @@ func refusedLayout(b *config.Base, owned int) (*study.Instance, error) {
 	own := &study.Instance{GPUs: sizes.GPUs(), Layout: sizes.String()}
 	switch refusal, err := searchOf(b).Obstacle(nil); {
 	case isOfLayout(err):
-		own.Reason = err.Error()
+		own.Reason = usererr.Of(err).Statement()
 	case err != nil:
 		return nil, err
 	case owned > 0 && own.GPUs > owned:

@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -59,7 +59,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
 			refusal.GPUs = []string{b.Written().Latency.GPU} // the user may have named none
 		}
-		return nil, cmp.Or(err, errors.New("--model: not set: want a language model"))
+		return nil, cmp.Or[error](err, usererr.Missing("model").Remedy("Add one, such as --model llama-3.1-8b."))
 	}
 	b = withContext(b, r.Size.Context)
 	for _, gpu := range gpus {
@@ -141,12 +141,13 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 		return err
 	}
 	if row.Given && owned > 0 && own.GPUs > owned {
-		return invalid.At("--tp", "the layout %s takes %d GPUs: want at most your %d", own.Layout, own.GPUs, owned)
+		return usererr.New("the layout %s takes %d GPUs, but you have only %d", own.Layout, own.GPUs, owned).OfFlag("--tp").
+			Remedy("Remove --tp to find the smallest layout that starts.")
 	}
 	for format, weights := range r.Size.Quantized {
 		quantized, err := fewest(with(b, tunable.Weights, format), weights)
 		if err != nil {
-			quantized.Reason = err.Error()
+			quantized.Reason = usererr.Of(err).Statement()
 		}
 		row.Quantized[format] = quantized.Instance
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -267,6 +268,8 @@ type Exclusion struct {
 	Reason string `json:"reason"`
 	Shapes int    `json:"shapes"`
 	Remedy string `json:"-"` // if no other GPU or layout helps
+	// Advice is the part of Reason that only a command line can follow.
+	Advice advice.Advice `json:"advice,omitzero"`
 }
 
 // Edit says how the user's deployment files become the best fleet. It holds nothing of their text.

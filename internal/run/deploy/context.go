@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // DCPKey is the key of decode context parallelism (DCP), under which the GPUs of a rank divide the
@@ -143,8 +144,9 @@ func (d *Deployment) CheckDCP(use Use) error {
 	if obstacle == "" {
 		return nil
 	}
-	sizes := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.dcpSizes(&k, use)), "[]"), " ", " or ")
-	return &setting.Error{Field: DCPKey, Value: n, Want: sizes + ": " + obstacle}
+
+	message := usererr.New("%s cannot be %d", usererr.This, n).Because("%s", obstacle)
+	return invalid.Setting(DCPKey, n, message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&k, use))))
 }
 
 // LargestDCP returns the largest size with which the server starts and that only divides what its GPUs
@@ -180,7 +182,9 @@ func (d *Deployment) CheckHandOff(decode *Deployment) error {
 	default:
 		return nil
 	}
-	return &setting.Error{Field: DCPKey, Value: to, Want: fmt.Sprintf("the same size in both pools, and the prefill pool has %d: %s", from, obstacle)}
+
+	mismatch := usererr.New("%s cannot be %d beside the prefill pool's %d", usererr.This, to, from).Because("%s", obstacle)
+	return invalid.Setting(DCPKey, to, mismatch.Remedy("Give both pools the same size."))
 }
 
 // checkDividedContext adds the refusal of [Deployment.dcpDoubt].

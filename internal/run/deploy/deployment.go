@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
@@ -19,7 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Deployment is one instance as its real server would start. Copies share what its fields point to,
@@ -142,7 +140,7 @@ func (d *Deployment) load() (err error) {
 		return nil
 	}
 	if size, ok := errors.AsType[*invalid.Layout](err); ok {
-		return &setting.Error{Field: size.Key, Cause: fmt.Errorf("%s: %w", path.Base(d.Latency.ModelName), size)}
+		return invalid.Setting(size.Key, nil, size.Wording.Wrap(size))
 	}
 	if err == nil && d.GPU == nil {
 		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
@@ -72,12 +73,15 @@ type NoLayoutError struct {
 	Offers []Offer
 }
 
-func (e *NoLayoutError) Error() string {
+func (e *NoLayoutError) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedy, which the completed commands may follow.
+func (e *NoLayoutError) Message() *usererr.Error {
 	var ways []string
 	for _, offer := range e.Offers {
 		ways = append(ways, offer.Flags+" "+offer.Purpose)
 	}
-	return fmt.Sprintf("%d GPUs, but no layout: want %s", e.GPUs, strings.Join(ways, ", or "))
+	return usererr.New("%d GPUs were given, but not how to use them", e.GPUs).Remedy("Add %s", strings.Join(ways, ", or "))
 }
 
 // Completions returns the flags of each offer.

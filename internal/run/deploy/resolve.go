@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -29,8 +30,8 @@ type resolver struct {
 	Deployment
 	notes Notes
 	set   func(key string) bool
-	// advice explains a default that leaves little memory, in case the model does not fit.
-	advice string
+	// memoryNote is a sentence on a default that leaves little memory, in case the model does not fit.
+	memoryNote string
 }
 
 // Resolve loads the model and the GPU, and derives the keys that are not set. set tells whether the user
@@ -137,14 +138,14 @@ func (r *resolver) fitMemory() error {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt", raised))
 	}
 	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
-		return &setting.Error{Field: "engine.gpu_memory_utilization", Value: u, Want: "a fraction above 0, at most 1"}
+		return invalidMemoryShare(u)
 	}
 	if err := r.load(); err != nil || !predict.Hardware(r.Latency) {
 		return err
 	}
 	r.noteCheckpoint()
 	if r.inFloat32() {
-		r.advice = "; vLLM runs this model in float32 on GPUs without bfloat16"
+		r.memoryNote = "vLLM runs this model in float32 on GPUs without bfloat16"
 	}
 	if err := r.applyGPUDefaults(); err != nil {
 		return invalid.In("latency", err)
@@ -167,8 +168,12 @@ func (r *resolver) countBlocks() error {
 	fitsStated := e.KVCacheMemoryBytes > 0 && b.Weights < b.Total
 	if short, ok := errors.AsType[*capacity.Shortage](r.Shortage); ok && !fitsStated {
 		short = new(*short)
-		short.Text += r.advice
-		return &setting.Error{Field: "latency.gpu", Value: r.Latency.GPU, Want: "more memory: " + short.Text, Cause: short}
+		message := usererr.Of(short)
+		if r.memoryNote != "" {
+			message = message.Remedy("%s.", r.memoryNote)
+			short.Text += ". " + r.memoryNote // a search reports only the cause
+		}
+		return invalid.Setting("latency.gpu", r.Latency.GPU, message)
 	}
 	e.NumGPUBlocks = b.Blocks
 	if origin := r.CacheOrigin(); origin != "" {
@@ -181,7 +186,7 @@ func (r *resolver) countBlocks() error {
 	}
 	blocks := int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))
 	if blocks < 2 { // engines reserve one
-		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: fmt.Sprintf("at least %.0f, for two blocks", math.Ceil(b.States+float64(2*b.BlockBytes)))}
+		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: fmt.Sprintf("at least %.0f bytes, for two KV blocks", math.Ceil(b.States+float64(2*b.BlockBytes)))}
 	}
 	e.NumGPUBlocks = blocks
 	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", blocks, e.BlockSize*e.DCP()))
@@ -275,10 +280,10 @@ func (r *resolver) applyGPUDefaults() error {
 	}
 	if n := chosen.RankGraphs; n > 0 {
 		taken[len(taken)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each DP rank)", n)
-		r.advice = r.explainGraphs(&chosen)
+		r.memoryNote = r.explainGraphs(&chosen)
 	}
 	if tokens.set == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
-		r.advice = fmt.Sprintf("; without chunked prefill a forward pass holds the whole context, %d tokens, so a lower engine.max_model_len frees memory", chosen.MaxTokens)
+		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory", chosen.MaxTokens)
 	}
 	taken = tokens.take(chosen.MaxTokens, taken)
 	taken = seqs.take(chosen.MaxSeqs, taken)
@@ -300,4 +305,13 @@ func (r *resolver) applyGPUDefaults() error {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(taken, ", ")))
 	}
 	return nil
+}
+
+// invalidMemoryShare refuses a share of the GPU's memory, which may have been meant as a percentage.
+func invalidMemoryShare(share float64) error {
+	message := usererr.Invalid(usererr.This, share, "a fraction above 0 and at most 1")
+	if share >= 10 && share <= 100 {
+		message = message.Remedy("For %v %%, use %s.", share, usererr.This.To(fmt.Sprintf("%.6g", share/100)))
+	}
+	return invalid.Setting("engine.gpu_memory_utilization", share, message)
 }

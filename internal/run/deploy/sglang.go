@@ -25,10 +25,9 @@ func separatePools(e *engine.Settings) capacity.Pools {
 	return pools
 }
 
-// explainGraphs says why SGLang's default leaves little memory beside the CUDA graphs of many ranks. It
-// continues the message of a model that does not fit.
+// explainGraphs says why SGLang's default leaves little memory beside the CUDA graphs of many ranks.
 func (d *Deployment) explainGraphs(chosen *predict.Choice) string {
-	text := fmt.Sprintf("; SGLang's default leaves room for chunks of %d tokens, and for CUDA graphs of %d requests on each of %d DP ranks",
+	text := fmt.Sprintf("SGLang's default leaves room for chunks of %d tokens, and for CUDA graphs of %d requests on each of %d DP ranks",
 		chosen.MaxTokens, chosen.RankGraphs, d.Engine.DPSize)
 	if d.Server().Rules == "sglang-1.0" {
 		text += ", which a lower engine.max_num_seqs shrinks"
@@ -67,7 +66,7 @@ func (r *resolver) limitTokens() error {
 	}
 	tokens := *e.SGLang.MaxTotalTokens
 	if tokens < 2*e.BlockSize {
-		return &setting.Error{Field: "engine.sglang.max_total_tokens", Value: tokens, Want: fmt.Sprintf("at least %d, for two pages", 2*e.BlockSize)}
+		return &setting.Error{Field: "engine.sglang.max_total_tokens", Value: tokens, Want: fmt.Sprintf("at least %d tokens, for two pages", 2*e.BlockSize)}
 	}
 	if blocks := tokens / e.BlockSize; blocks < e.NumGPUBlocks || r.Memory == nil {
 		e.NumGPUBlocks = blocks

@@ -221,7 +221,7 @@ func (o *outcome) setbacks() (nodes g.Group) {
 			nodes = append(nodes, paragraph(subject+" gave no answer."), o.failure(one.letter, asRefusal(one.err)))
 		} else if !one.hasWinner() {
 			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node {
-				return paragraph(o.inOwnWords(e.Reason, advice.Among(e.Reason)))
+				return paragraph(o.inOwnWords(e.Reason, e.Advice))
 			})
 			if closest := cmp.Or(r.Closest, r.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")

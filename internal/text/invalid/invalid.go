@@ -22,20 +22,25 @@ func Setting(field string, value any, message *usererr.Error) *setting.Error {
 
 // Name is the error for a name that a catalogue lacks.
 type Name struct {
-	Kind string // what the catalogue holds, such as GPU
-	Name string
-	Want string // describes the valid names
+	Name    string
+	Wording *usererr.Error
 }
 
-func (e *Name) Error() string { return fmt.Sprintf("%s %q: want %s", e.Kind, e.Name, e.Want) }
+func (e *Name) Error() string { return e.Wording.Error() }
+
+// Message returns the error as a statement and its remedies.
+func (e *Name) Message() *usererr.Error { return e.Wording }
 
 // Layout is the error for a parallel size by which a model cannot be sharded.
 type Layout struct {
-	Key  string // the key of the parallel size, with its section
-	Text string
+	Key     string         // the key of the parallel size, with its section
+	Wording *usererr.Error // in which [usererr.This] stands for the key
 }
 
-func (e *Layout) Error() string { return e.Text }
+func (e *Layout) Error() string { return e.Message().Error() }
+
+// Message returns the error as a statement and its remedies.
+func (e *Layout) Message() *usererr.Error { return e.Wording.ForSetting(e.Key) }
 
 // Argument is the error of a flag.
 type Argument struct {

@@ -1,7 +1,6 @@
 package space
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -246,11 +246,13 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 	if s.AutoBorders {
 		borders = s.Traffic.borders()
 		if borders == nil {
-			return nil, nil, errors.New("--borders: auto: nine in ten prompts have the same length: want a border that divides them")
+			return nil, nil, usererr.New("--borders auto finds no border").Because("nine in ten prompts have the same length").
+				Remedy("Give a length in tokens that divides the prompts, or remove --borders.")
 		}
 	}
 	if len(borders) > 0 && (HasOwnPools(s.Fixed) || own.Sets(s.Fixed, "cluster.buckets") || own.Sets(s.Fixed, PrefillSection)) {
-		return nil, nil, errors.New("--borders: the configuration has buckets or pools of its own: want one of the two")
+		return nil, nil, usererr.New("--borders cannot be used with a configuration that has buckets or pools of its own").
+			Remedy("Remove --borders, or those sections.")
 	}
 	byLabel = map[string]*study.Border{}
 	add := func(b study.Border, set []keys.Assignment) {
@@ -259,7 +261,8 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 	}
 	for _, border := range borders {
 		if !s.Traffic.divides(border) {
-			return nil, nil, fmt.Errorf("--borders: %d: want a length that divides the prompts, which have %d to %d tokens", border, s.Traffic.PromptQuantile(0), s.Traffic.PromptQuantile(1))
+			return nil, nil, usererr.New("--borders must divide the prompts, which have %d to %d tokens, but is %d",
+				s.Traffic.PromptQuantile(0), s.Traffic.PromptQuantile(1), border)
 		}
 		two := []keys.Assignment{
 			Assign("cluster.buckets.0.name", "short"), Assign("cluster.buckets.0.input_length_max", border), Assign("cluster.buckets.0.num_instances", 1),

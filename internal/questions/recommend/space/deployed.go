@@ -145,7 +145,8 @@ func (s *Scope) keepsPods(pools []*run.Pool) error {
 	for i, site := range d.Sites {
 		p := pools[i]
 		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
-			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; "+varyTP+".", human.Plural(gpus, "GPU"))}
+			varyTP := advice.On(tunable.TensorParallel, "--vary tp tries it anyway")
+			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; %s.", human.Plural(gpus, "GPU"), varyTP), advice: varyTP}
 		}
 	}
 	return nil
@@ -195,5 +196,3 @@ func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 	}
 	return b
 }
-
-var varyTP = advice.Declare("engine.tensor_parallel_size", "--vary tp tries it anyway")

@@ -3,7 +3,6 @@ package space
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -96,7 +96,7 @@ func (sp *Space) refusal(failed []error) error {
 // concernsTraffic reports whether an error is one of the traffic, which no other GPU or layout would mend.
 func concernsTraffic(err error) bool {
 	problem, isProblem := errors.AsType[*keys.Problem](err)
-	return errors.As(err, new(beyondContext)) || isProblem && keys.Within(problem.Key, "arrival")
+	return errors.Is(err, errBeyondContext) || (isProblem && keys.Within(problem.Key, "arrival"))
 }
 
 // checkPrices refuses shapes whose costs cannot be compared. priced says whether the user gave any price.
@@ -110,13 +110,15 @@ func checkPrices(shapes []*Shape, priced bool) error {
 			if p.USDPerGPUHour == nil {
 				unpriced = append(unpriced, gpu)
 			} else if *p.USDPerGPUHour == 0 {
-				return errors.New("usd_per_gpu_hour: 0: want a price above 0, or none to count GPUs")
+				return usererr.Invalid("the price of a GPU-hour (usd_per_gpu_hour)", 0, "above 0").
+					Remedy("Remove the price to compare fleets by their number of GPUs.")
 			}
 		}
 	}
 	all, unpriced = slices.Compact(slices.Sorted(slices.Values(all))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
 	if unpriced != nil && (priced || len(all) > 1) {
-		return fmt.Errorf("--price: none for %s: want the price of a GPU-hour for each type, such as --price %s=2.50", strings.Join(unpriced, " and "), unpriced[0])
+		return usererr.Missing("price for "+usererr.And(unpriced)).
+			Remedy("Give the price of a GPU-hour for each type, such as --price %s=2.50.", unpriced[0])
 	}
 	return nil
 }
@@ -131,13 +133,16 @@ func (sp *Space) Exclusions() []study.Exclusion {
 	})
 	for _, group := range alike {
 		reason, kind := sp.describe(group[0])
-		if kind == tooManyGPUs {
-			reason = "each needs more GPUs" + thanAllowed
-		}
-		list = append(list, study.Exclusion{Reason: reason, Shapes: len(group)})
+		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: usererr.Of(group[0].why).Advice()}
 		if small, ok := errors.AsType[*tooSmall](group[0].why); ok {
-			list[len(list)-1].Remedy = small.remedy
+			excluded.Remedy = small.remedy
+			excluded.Advice = small.advice
 		}
+		if kind == tooManyGPUs {
+			excluded.Advice = advice.On("", " than --max-gpus allows")
+			excluded.Reason = "each needs more GPUs" + excluded.Advice.Text
+		}
+		list = append(list, excluded)
 	}
 	return list
 }
@@ -189,5 +194,3 @@ func (sp *Space) contextFinding() (found metrics.Findings) {
 	}
 	return found
 }
-
-var thanAllowed = advice.Declare("", " than --max-gpus allows")

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -42,15 +43,14 @@ type tooSmall struct {
 	text string
 	// context reports that a lower engine.max_model_len would admit the shape.
 	context bool
-	remedy  string // if no other GPU or layout helps
+	remedy  string        // if no other GPU or layout helps
+	advice  advice.Advice // a part of text
 }
 
 func (e *tooSmall) Error() string { return e.text }
 
-// beyondContext is the reason for excluding a model that cannot take the trace's calls.
-type beyondContext string
-
-func (e beyondContext) Error() string { return string(e) }
+// errBeyondContext marks the reason for excluding a model that cannot take the trace's calls.
+var errBeyondContext = errors.New("a call is longer than the model's context")
 
 // startUp returns how the servers of a configuration start, with repairs. The result does not depend on the load,
 // so it is kept for all spaces of the scope. If role is that of one pool of a pair, only that pool must start.
@@ -218,8 +218,10 @@ func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
 		longest := min(s.Traffic.longestCall, int(plan.Buckets[p.Bucket].Max)+s.Traffic.longestOutput)
 		if w := p.Sharded; w != nil && p.Engine.MaxModelLen == nil && w.Model.Positions > 0 && longest > w.Model.Positions {
 			if plan.Assumed == nil {
-				return beyondContext(fmt.Sprintf("the trace has calls of up to %d tokens, and the context of %s is %d: %s",
-					longest, p.ModelName(), w.Model.Positions, fmt.Sprintf(limitContext, w.Model.Positions)))
+				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d", longest, p.ModelName(), w.Model.Positions).
+					Wrap(errBeyondContext).
+					Advise(tunable.Context, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
+						tunable.Context, w.Model.Positions)
 			}
 			longest = w.Model.Positions // its calls are drawn to fit
 		}
@@ -236,6 +238,3 @@ func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
 	}
 	return nil
 }
-
-var limitContext = advice.Declare("engine.max_model_len",
-	"want --set engine.max_model_len=%v, which counts longer calls as misses, or a larger value if your servers extend the context")
