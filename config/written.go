@@ -42,7 +42,7 @@ func (c *Config) resolveRead() error {
 	if err == nil {
 		err = c.checkOwnedGPUs()
 	}
-	c.reading.Check(err)
+	c.reading.Check(c.withRetry(err))
 	return c.askByFlag(c.reading.Err())
 }
 

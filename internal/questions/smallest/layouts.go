@@ -58,7 +58,7 @@ func searchOf(b *config.Base) *deploy.LayoutSearch[layout] {
 	return search
 }
 
-func starts(search *deploy.LayoutSearch[layout], l layout) bool {
+func starts[L any](search *deploy.LayoutSearch[L], l L) bool {
 	refusal, err := search.Obstacle(l)
 	return refusal == nil && err == nil
 }
@@ -95,34 +95,56 @@ func given(b *config.Base) (server, error) {
 
 func isOfLayout(err error) bool { return errors.As(err, new(*invalid.Layout)) }
 
-// layouts lists the layouts to try, from the fewest GPUs up. Their numbers are the powers of two, and the number that
-// the user has. Each is tried with tensor parallelism in a node, then with expert parallelism, and then with more
-// pipeline stages. The user's other parallel sizes stay. weights is the size of the whole model.
-func layouts(b *config.Base, weights float64, owned int) (list []layout) {
-	const most, node = 128, 8
+// layouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the size of
+// the whole model.
+func layouts(b *config.Base, weights float64, owned int) []layout {
 	l := &b.Written().Latency
 	gpu, unknown := b.Loader().GPU(l.GPU)
 	if unknown != nil {
 		return asGiven
 	}
+
 	model, _ := b.Loader().Model(l.ModelName) // its size is known
-	onlyTP := b.Written().Engine.DPSize > 1 || b.Fixes(tunable.PipelineParallel)
-	triesEP := model.MoE() && !b.Mentions(tunable.ExpertParallel) && !b.Mentions(tunable.AllExpertParallel)
-	for gpus := 1; gpus <= most; gpus++ {
-		isUsual := gpus&(gpus-1) == 0 || gpus == owned
-		if isUsual && onlyTP {
+	choices := layoutChoices{
+		ownedGPUs: owned,
+		onlyTP:    b.Written().Engine.DPSize > 1 || b.Fixes(tunable.PipelineParallel),
+		triesEP:   model.MoE() && !b.Mentions(tunable.ExpertParallel) && !b.Mentions(tunable.AllExpertParallel),
+	}
+	if l.Experts == nil { // experts may stay in host memory
+		choices.minGPUs = weights / gpu.Memory
+	}
+	return choices.list()
+}
+
+const maxGPUs, gpusInNode = 128, 8
+
+// layoutChoices says which layouts are worth trying.
+type layoutChoices struct {
+	minGPUs   float64 // that hold the weights
+	ownedGPUs int
+	onlyTP    bool
+	triesEP   bool
+}
+
+// list orders the layouts from the fewest GPUs up. Their numbers are the powers of two, and the number that the user
+// has. Each is tried with tensor parallelism in a node, then with expert parallelism, and then with more pipeline stages.
+func (c layoutChoices) list() (list []layout) {
+	for gpus := 1; gpus <= maxGPUs; gpus++ {
+		isUsual := gpus&(gpus-1) == 0 || gpus == c.ownedGPUs
+		if isUsual && c.onlyTP {
 			list = append(list, layout{tunable.TensorParallel: gpus})
 		}
-		isHopeless := weights > float64(gpus)*gpu.Memory && l.Experts == nil && gpus < most // experts may stay in host memory
-		if !isUsual || onlyTP || isHopeless {
+		isHopeless := float64(gpus) < c.minGPUs && gpus < maxGPUs
+		if !isUsual || c.onlyTP || isHopeless {
 			continue
 		}
-		for tp := min(gpus, node); tp > 0; tp-- {
+
+		for tp := min(gpus, gpusInNode); tp > 0; tp-- {
 			if gpus%tp != 0 {
 				continue
 			}
 			list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp})
-			if triesEP && tp > 1 {
+			if c.triesEP && tp > 1 {
 				list = append(list, layout{tunable.TensorParallel: tp, tunable.PipelineParallel: gpus / tp, tunable.ExpertParallel: tp})
 			}
 		}

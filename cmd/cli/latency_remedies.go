@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// layoutFlagsByKey names the flags of `reprise latency show` that a remedy may change.
+var layoutFlagsByKey = map[string]string{
+	tunable.TensorParallel:   "--tp",
+	tunable.PipelineParallel: "--pp",
+	tunable.ExpertParallel:   "--ep",
+	deploy.DCPKey:            "--dcp",
+	tunable.Weights:          "--weights",
+	tunable.MemoryShare:      "--gpu-memory-utilization",
+	tunable.Sequences:        "--max-num-seqs",
+}
+
+// withRemedies adds flags with which the server starts to an error that depends on the layout.
+func (f *showFlags) withRemedies(err error) error {
+	if !deploy.DependsOnLayout(err) {
+		return err
+	}
+
+	nameOf := func(key string) usererr.Name {
+		return usererr.Name{Text: layoutFlagsByKey[key], Setter: layoutFlagsByKey[key] + " "}
+	}
+
+	message := usererr.Of(err)
+	for _, sentence := range smallest.Remedies(&deploy.Retry{Cause: err, Resolve: f.retry}) {
+		message = message.Remedy("%s", sentence)
+	}
+	return message.Named(nameOf)
+}
+
+// retry resolves the flags with new values for some keys.
+func (f *showFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
+	changed := *f
+	takeValue(&changed.deployment.TensorParallel, valuesByKey[tunable.TensorParallel])
+	takeValue(&changed.settings.Pipeline, valuesByKey[tunable.PipelineParallel])
+	takeValue(&changed.settings.ExpertGPUs, valuesByKey[tunable.ExpertParallel])
+	takeValue(&changed.deployment.DecodeContextParallel, valuesByKey[deploy.DCPKey])
+	takeValue(&changed.settings.Weights, valuesByKey[tunable.Weights])
+	takeValue(&changed.memory.Utilization, valuesByKey[tunable.MemoryShare])
+	takeValue(&changed.memory.MaxSeqs, valuesByKey[tunable.Sequences])
+
+	d, err := changed.resolve(new(predict.Loader))
+	if valuesByKey[tunable.Context] != nil {
+		d.Memory = nil
+		err = errors.New("this command has no flag for the context")
+	}
+	return []deploy.RetriedPool{{Deployment: &d, KeyOf: func(key string) string { return key }}}, err
+}
+
+// takeValue sets a field unless the value is nil.
+func takeValue[T any](field *T, value any) {
+	if typed, ok := value.(T); ok {
+		*field = typed
+	}
+}
+
+// explainShortage words a lack of memory with its remedies, and adds those to the finding that reports it.
+func (f *showFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
+	message := usererr.Of(f.withRemedies(d.Shortage))
+	for i, refusal := range d.Refusals() { // the findings begin with them
+		if refusal.Kind == deploy.NoMemory {
+			startUp[i].Text += " " + strings.Join(message.Remedies(), " ")
+		}
+	}
+	return message.OneLine()
+}

@@ -1,0 +1,39 @@
+package deploy
+
+import (
+	"errors"
+
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/capacity"
+)
+
+// DependsOnLayout reports whether an error is a lack of memory, or a parallel size that cannot shard the model.
+func DependsOnLayout(err error) bool {
+	return errors.As(err, new(*capacity.Shortage)) || errors.As(err, new(*invalid.Layout))
+}
+
+// Retry is the cause of an error that depends on the layout. With it, a front end can try other settings before it
+// prints the error. Searches meet such errors often, and pay nothing for that.
+type Retry struct {
+	Cause     error
+	OwnedGPUs int // that the user has, or 0
+
+	// Resolve returns the pools with new values for some keys, and any error that the first attempt did not have
+	// beside those of its layout.
+	Resolve func(valuesByKey map[string]any) ([]RetriedPool, error)
+	// Amend changes the message of the error, and returns it with the user's names for the settings.
+	Amend func(change func(*usererr.Error) *usererr.Error) *usererr.Error
+}
+
+func (r *Retry) Error() string { return r.Cause.Error() }
+
+// Unwrap returns the cause.
+func (r *Retry) Unwrap() error { return r.Cause }
+
+// RetriedPool is a pool's deployment as far as it is known. Sharded is nil if the layout cannot shard the model.
+type RetriedPool struct {
+	*Deployment
+	// KeyOf returns the key that sets a common key for this pool.
+	KeyOf func(commonKey string) string
+}
