@@ -33,7 +33,8 @@ func (c *Config) withRetry(err error) error {
 				return pools, c.newProblem(err)
 			},
 			Amend: func(change func(*usererr.Error) *usererr.Error) *usererr.Error {
-				return c.reword(*refusal, change(refusal.Message()))
+				outsidePool := usererr.Of(refusal) // the remedies name the keys of all pools in full
+				return c.reword(*refusal, change(outsidePool))
 			},
 		}
 

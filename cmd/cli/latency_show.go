@@ -206,7 +206,7 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 func (f *showFlags) refuse(cmd *cobra.Command, err error) error {
 	named := byFlag(cmd.Flags(), err)
 	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool { return e.Field == "gpu" || e.Field == "model_name" }) {
-		return named
+		return f.withRemedies(named)
 	}
 	return &footprint.Refusal{Cause: named, Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}}}
 }

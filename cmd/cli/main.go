@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
+
+	"github.com/reprise-sim/reprise/internal/questions/smallest"
 )
 
 // Main runs the command line of the process and exits. Routers that a program has registered by
@@ -35,7 +37,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		root.SetOut(result)
 	}
 
-	err := offerCommands(root.ExecuteContext(context.Background()), args)
+	err := smallest.WithRemedies(root.ExecuteContext(context.Background()))
+	err = offerCommands(err, args)
 	err = explainUsage(root, args, err)
 	err = suggestSweep(err, args)
 

@@ -20,9 +20,9 @@ func (e *IncompleteError) Error() string { return e.Message().Error() }
 func (e *IncompleteError) Message() *usererr.Error {
 	message := usererr.Needs("sizing a fleet", usererr.And(e.needs))
 	if e.lacksTraffic {
-		return message.Remedy("Name a trace file or describe the traffic, and put your own values into this example")
+		return message.Remedy("Name a trace file or describe the traffic, and put your own values into this example:")
 	}
-	return message.Remedy("Put your own values into this example")
+	return message.Remedy("Put your own values into this example:")
 }
 
 // Completions returns flags that complete the command, with example values.

@@ -82,16 +82,27 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 		}
 	}
 
-	switch {
-	case sentences != nil:
-		return sentences
-	case limited != nil:
-		obstacle := usererr.Of(limited.err).Statement()
-		return []fmt.Stringer{usererr.Words("The model would fit with %s, but then %s.", limited.assignments(), obstacle)}
-	case reason != "":
-		return []fmt.Stringer{usererr.Words("No other layout starts either: %s.", reason)}
+	if sentences == nil {
+		return s.explainNoRemedy(limited, reason)
 	}
-	return nil
+	return sentences
+}
+
+// explainNoRemedy says what stands against the smallest layout that starts, or else why none does.
+func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.Stringer {
+	switch {
+	case smallest == nil && reason == "":
+		return nil
+	case smallest == nil:
+		return []fmt.Stringer{
+			usererr.Words("None of the usual layouts starts either: %s.", reason),
+			usererr.Words("Choose another GPU, engine or checkpoint."),
+		}
+	case s.OwnedGPUs > 0 && smallest.numGPUs > s.OwnedGPUs:
+		return []fmt.Stringer{usererr.Words("It starts on %d GPUs with %s, but you have %d.",
+			smallest.numGPUs, smallest.assignments(), s.OwnedGPUs)}
+	}
+	return []fmt.Stringer{usererr.Words("It fits with %s, but then %s", smallest.assignments(), usererr.Of(smallest.err).OneLine())}
 }
 
 // startingSizes lists the values that start in place of a parallel size that cannot shard the model.

@@ -93,8 +93,6 @@ func TestEveryPrintedRemedyStarts(t *testing.T) {
 		numRemedies += len(remedies)
 		if remedies != nil {
 			numHelped++
-		} else {
-			t.Logf("%v: %v", sources.Set, refusal)
 		}
 
 		for _, assignments := range remedies {

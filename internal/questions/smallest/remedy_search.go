@@ -78,6 +78,9 @@ func countGPUs(pools []deploy.RetriedPool) (numGPUs int) {
 func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied changes, way strategy) changes {
 	withApplied := func(candidate changes) changes {
 		all := maps.Clone(applied)
+		if s.OwnedGPUs > 1 { // the size may only have been implied by their number
+			all[pool.KeyOf(tunable.TensorParallel)] = pool.Engine.TensorParallelSize
+		}
 		for key, value := range candidate {
 			all[pool.KeyOf(key)] = value
 		}
@@ -164,7 +167,7 @@ func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []changes)
 		tunable.TensorParallel:   d.Engine.TensorParallelSize,
 		tunable.PipelineParallel: max(1, d.Latency.Pipeline),
 	}
-	hasExperts := d.Sharded == nil || d.Sharded.Model.MoE() // a dense model gains nothing, so it gets none
+	hasExperts := d.Sharded == nil || d.Sharded.Model.MoE() // or may have
 	choices := layoutChoices{
 		ownedGPUs: s.OwnedGPUs,
 		onlyTP:    d.Engine.DPSize > 1 && d.Sharded != nil,
@@ -172,6 +175,11 @@ func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []changes)
 	}
 
 	for _, sizes := range choices.list() {
+		stageGPUs := sizes[tunable.TensorParallel] * d.Engine.DPSize
+		if groups := d.Latency.ExpertGPUs; hasExperts && groups > 0 && stageGPUs%groups != 0 {
+			sizes[tunable.ExpertParallel] = stageGPUs
+		}
+
 		candidate := changes{}
 		for key, size := range sizes {
 			if size != present[key] {

@@ -81,7 +81,7 @@ func (e *NoLayoutError) Message() *usererr.Error {
 	for _, offer := range e.Offers {
 		ways = append(ways, offer.Flags+" "+offer.Purpose)
 	}
-	return usererr.New("%d GPUs were given, but not how to use them", e.GPUs).Remedy("Add %s", strings.Join(ways, ", or "))
+	return usererr.New("%d GPUs were given, but not how to use them", e.GPUs).Remedy("Add %s:", strings.Join(ways, ", or "))
 }
 
 // Completions returns the flags of each offer.

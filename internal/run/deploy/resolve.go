@@ -138,7 +138,9 @@ func (r *resolver) fitMemory() error {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt", raised))
 	}
 	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
-		return invalidMemoryShare(u)
+		var p setting.Problems
+		invalid.CheckFraction(&p, false, "engine.gpu_memory_utilization", u, "above 0 and at most 1")
+		return p.Err()
 	}
 	if err := r.load(); err != nil || !predict.Hardware(r.Latency) {
 		return err
@@ -305,13 +307,4 @@ func (r *resolver) applyGPUDefaults() error {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(taken, ", ")))
 	}
 	return nil
-}
-
-// invalidMemoryShare refuses a share of the GPU's memory, which may have been meant as a percentage.
-func invalidMemoryShare(share float64) error {
-	message := usererr.Invalid(usererr.This, share, "a fraction above 0 and at most 1")
-	if share >= 10 && share <= 100 {
-		message = message.Remedy("For %v %%, use %s.", share, usererr.This.To(fmt.Sprintf("%.6g", share/100)))
-	}
-	return invalid.Setting("engine.gpu_memory_utilization", share, message)
 }
