@@ -95,7 +95,10 @@ func unknownModel(name string) *usererr.Error {
 
 	unknown := usererr.Unknown("", "model", name, nil)
 	if nearest != nil {
-		unknown = usererr.New("%w. Did you mean %s?", unknown, usererr.Or(nearest))
+		unknown = usererr.New("%w. Did you mean %s?", unknown, nearest[0])
+	}
+	if len(nearest) > 1 {
+		unknown = unknown.Remedy("Use that, or %s.", usererr.Or(nearest[1:]))
 	}
 	return unknown.Remedy(listModels).
 		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")

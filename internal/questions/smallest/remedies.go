@@ -82,10 +82,13 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 		}
 	}
 
-	if sentences == nil {
-		return s.explainNoRemedy(limited, reason)
+	switch {
+	case sentences != nil:
+		return sentences
+	case unlimited != nil && s.OwnedGPUs == 0:
+		return s.explainNoRemedy(unlimited, reason)
 	}
-	return sentences
+	return s.explainNoRemedy(limited, reason)
 }
 
 // explainNoRemedy says what stands against the smallest layout that starts, or else why none does.

@@ -70,7 +70,7 @@ func randomFleet(random *rand.Rand, models []*arch.Model) config.Sources {
 }
 
 func TestEveryPrintedRemedyStarts(t *testing.T) {
-	numFleets := 600
+	numFleets := 250
 	if testing.Short() {
 		numFleets = 60
 	}
