@@ -191,7 +191,7 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 	s.blockSize = d.Engine.BlockSize
 	s.Findings = d.StartUp("")
 	if d.Shortage != nil {
-		s.Problem = usererr.Of(d.Shortage).OneLine()
+		s.Problem = f.explainShortage(&d, s.Findings)
 	}
 	if short, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
 		s.Shortage = shortageOf(short)
