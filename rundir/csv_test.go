@@ -194,17 +194,17 @@ func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 func TestInvalidCellIsLocated(t *testing.T) {
 	good := writeRequests(t, t.TempDir(), examples())
 	for _, c := range []struct{ old, new, want string }{
-		{"arrival_ms", "arrival", "f:1: column arrival_ms is missing"},
-		{",1.54,", ",1.5.4,", `f:2: submit_ms: "1.5.4": want a finite number or nothing`},
-		{",1.54,", ",NaN,", `f:2: submit_ms: "NaN": want a finite number or nothing`},
-		{",1.54,", ",1e999,", `f:2: submit_ms: "1e999": want a finite number or nothing`},
-		{",rejected,", ",refused,", `f:3: status: "refused": want a status`},
-		{",200000,0,1,", ",200000,,1,", `f:3: output_tokens: "": want an integer from 0`},
-		{",long,3,", ",wide,3,", `f:2: bucket: "wide": want one of ["short" "long"]`},
-		{",long,3,", ",long,3.5,", `f:2: instance: "3.5": want an integer from 0`},
-		{",false,1,", ",no,1,", `f:2: length_bucket_match: "no": want true, false or nothing`},
-		{"r2,r2,", "r2,", "f:3: 37 cells: want 38, as in the header"},
-		{good, "", "f: empty: want a line of column names"},
+		{"arrival_ms", "arrival", "f:1: the column arrival_ms is missing."},
+		{",1.54,", ",1.5.4,", `f:2: submit_ms must be a finite number or empty, but is "1.5.4".`},
+		{",1.54,", ",NaN,", `f:2: submit_ms must be a finite number or empty, but is "NaN".`},
+		{",1.54,", ",1e999,", `f:2: submit_ms must be a finite number or empty, but is "1e999".`},
+		{",rejected,", ",refused,", `f:3: status must be a known word such as completed, but is "refused".`},
+		{",200000,0,1,", ",200000,,1,", `f:3: output_tokens must be a whole number from 0 to 2,147,483,647, but is empty.`},
+		{",long,3,", ",wide,3,", `f:2: bucket must be a bucket of the run (short or long), but is "wide".`},
+		{",long,3,", ",long,3.5,", `f:2: instance must be a whole number from 0 to 2,147,483,647, but is "3.5".`},
+		{",false,1,", ",no,1,", `f:2: length_bucket_match must be true, false or empty, but is "no".`},
+		{"r2,r2,", "r2,", "f:3: the row has 37 cells, but the header has 38."},
+		{good, "", "f: the file is empty, but must begin with a line of column names."},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
 		in, err := NewRequestReader(strings.NewReader(text), "f", routing.Buckets)

@@ -87,8 +87,10 @@ func create(dir string, overwrite bool) (*Draft, error) {
 	case len(foreign) > 0:
 		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, list(foreign)).
 			Remedy("Choose a new folder, an empty one, or the folder of a run.")
-	case len(present) > 0 && !overwrite:
+	case slices.Contains(present, InfoFile) && !overwrite:
 		return nil, usererr.New("the folder %s %w", dir, ErrHoldsRun)
+	case len(present) > 0 && !overwrite: // the files may all be hidden
+		return nil, usererr.New("the folder %s %w, which is unfinished (%s)", dir, ErrHoldsRun, list(present))
 	}
 	return d, nil
 }

@@ -45,13 +45,13 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 		want      string // in the error; "": none
 	}{
 		{"empty", nil, false, ""},
-		{"a run", []string{InfoFile, RequestsFile}, false, "holds the files of a run (per_request.csv, run.json)"},
+		{"a run", []string{InfoFile, RequestsFile}, false, "already holds a run."},
 		{"a run, overwrite", []string{InfoFile, RequestsFile}, true, ""},
-		{"what a killed run left", []string{".run.json.0.tmp"}, false, "holds the files of a run (.run.json.0.tmp)"},
+		{"what a killed run left", []string{".run.json.0.tmp"}, false, "already holds a run, which is unfinished (.run.json.0.tmp)"},
 		{"what a killed run left, overwrite", []string{".run.json.0.tmp"}, true, ""},
-		{"something else", []string{"thesis.tex"}, false, "holds thesis.tex: want"},
-		{"something else beside a run", []string{InfoFile, "a", "b", "c", "d"}, true, "holds a, b, c and 1 more: want"},
-		{"something hidden", []string{".notes.0.tmp"}, true, "holds .notes.0.tmp: want"},
+		{"something else", []string{"thesis.tex"}, false, "not part of a run (thesis.tex)"},
+		{"something else beside a run", []string{InfoFile, "a", "b", "c", "d"}, true, "not part of a run (a, b, c and 1 more)"},
+		{"something hidden", []string{".notes.0.tmp"}, true, "not part of a run (.notes.0.tmp)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := written(t, c.holds...)
@@ -208,7 +208,7 @@ func TestWriteErrorNamesTheFile(t *testing.T) {
 	for range 3000 {
 		err = requests.Add(&metrics.Row{Status: metrics.Completed})
 	}
-	want := filepath.Join(dir, RequestsFile) + ": write: file already closed"
+	want := filepath.Join(dir, RequestsFile) + " cannot be written: file already closed."
 	if err == nil || err.Error() != want {
 		t.Errorf("while it is written: %v, want %s", err, want)
 	}
@@ -233,7 +233,7 @@ func TestAFullDiskIsAnError(t *testing.T) {
 	f.file = full
 	f.buffer.Reset(full)
 	f.Write([]byte("a line\n"))
-	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.Contains(err.Error(), "passes.jsonl: write: no space left on device") {
+	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.Contains(err.Error(), "passes.jsonl cannot be written: no space left on device") {
 		t.Error(err)
 	}
 }
@@ -280,10 +280,10 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 		info string // "": no file
 		want []string
 	}{
-		"nothing there": {"", []string{InfoFile, "want the folder of a run"}},
+		"nothing there": {"", []string{InfoFile, "is not the folder of a run"}},
 		"no JSON":       {"{", []string{InfoFile, "unexpected end"}},
-		"other schema":  {`{"schema":"reprise.trace","version":1}`, []string{InfoFile, `schema "reprise.trace" version 1: want "reprise.run" version 1`}},
-		"a later one":   {`{"schema":"reprise.run","version":2}`, []string{`version 2: want "reprise.run" version 1`}},
+		"other schema":  {`{"schema":"reprise.trace","version":1}`, []string{InfoFile, `schema "reprise.trace" version 1, but this Reprise reads "reprise.run" version 1`}},
+		"a later one":   {`{"schema":"reprise.run","version":2}`, []string{`version 2, but this Reprise reads "reprise.run" version 1`}},
 		"no summary":    {`{"schema":"reprise.run","version":1}`, []string{SummaryFile}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -143,7 +143,7 @@ func parse(h *table.Header, cell string, field any) (want string) {
 		var ok bool
 		*v, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(cell)))
 		if !ok {
-			return "a status such as completed"
+			return "a known word such as completed"
 		}
 	case *metrics.Match:
 		i := slices.Index(matchNames[:], table.Truth(cell))

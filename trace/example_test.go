@@ -38,11 +38,11 @@ var errNoOutput = trace.LeaveOut("no output tokens")
 func (commaReader) Parse(line []byte, at trace.Place, row *commaRow, _ *trace.Slab) error {
 	fields := bytes.Split(line, []byte(","))
 	if len(fields) != 3 {
-		return at.Fault("", fmt.Sprintf("%d fields", len(fields)), "3")
+		return at.Fault("", fmt.Sprintf("%d fields", len(fields)), "3 fields")
 	}
 	ms, err := strconv.ParseFloat(string(fields[0]), 64)
 	if err != nil || ms < 0 {
-		return at.Fault("ms", string(fields[0]), "milliseconds, 0 or more")
+		return at.Fault("ms", string(fields[0]), "0 or more milliseconds")
 	}
 	var counts [2]int32
 	for i, name := range []string{"input", "output"} {
@@ -106,7 +106,7 @@ func ExampleOpenRows() {
 	// 3 rows, 2 used, 1 left out: no output tokens
 	// request_3 at 0: 200 tokens in
 	// request_2 at 500: 100 tokens in
-	// 2 bad rows:
-	//   commas.csv:2: ms: found abc, expected milliseconds, 0 or more
-	//   commas.csv:3: row: found 2 fields, expected 3
+	// the trace has 2 bad rows:
+	//   commas.csv:2: ms must be 0 or more milliseconds, but is abc.
+	//   commas.csv:3: the row must be 3 fields, but is 2 fields.
 }

@@ -4,7 +4,9 @@ import (
 	"crypto/sha256"
 	"io"
 	"math"
+	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -44,7 +46,7 @@ func (t *rowTrace[R]) validate() (*validation[R], error) {
 		return nil, err
 	}
 	if s.report.Tasks == 0 {
-		return nil, usererr.New("the trace has %w", ErrNoRequests).Because("all %d rows were left out", s.rows).At(t.names())
+		return nil, allLeftOut(s.leftOut).At(t.names())
 	}
 	return s, nil
 }
@@ -123,4 +125,13 @@ func (s *validation[R]) skipped(reason string) error {
 	}
 	s.leftOut = append(s.leftOut, LeftOut{reason, 1})
 	return nil
+}
+
+// allLeftOut is the error for a trace whose rows were all left out.
+func allLeftOut(leftOut []LeftOut) *usererr.Error {
+	var reasons []string
+	for _, l := range leftOut {
+		reasons = append(reasons, human.Plural(l.Rows, "row")+": "+l.Reason)
+	}
+	return usererr.New("the trace has %w", ErrNoRequests).Because("all rows were left out (%s)", strings.Join(reasons, "; "))
 }

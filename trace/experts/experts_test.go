@@ -108,8 +108,8 @@ func TestTablesOfOneFileHaveOneShape(t *testing.T) {
 	}{
 		{"a", 2, 2, ""},
 		{"b", 2, 2, ""},
-		{"b", 2, 2, `experts: key "b" is taken`},
-		{"c", 2, 1, `key "c": experts: 2 layers × 1 experts, expected 2 × 2`},
+		{"b", 2, 2, `the key "b" is taken in the file of experts`},
+		{"c", 2, 1, `key "c": a table has 2 layers × 1 experts, but an earlier one has 2 × 2`},
 	} {
 		if err := w.Add(c.key, experts.NewTable(3, c.layers, c.top)); fmt.Sprint(err) != c.want && (err != nil || c.want != "") {
 			t.Errorf("%s: %v, want %s", c.key, err, c.want)
@@ -166,7 +166,7 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 			t.Errorf("%d known, holes %v", whole.Known(), whole.Holes(0))
 		}
 	}
-	if _, err := f.Whole(task, 4); err == nil || err.Error() != "node e: experts of positions 0 to 4, expected 3 positions" {
+	if _, err := f.Whole(task, 4); err == nil || err.Error() != "node e has experts for positions 0 to 4, but only 3 positions." {
 		t.Error(err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -75,30 +75,37 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 			messages = append(messages, strings.ReplaceAll(err.Error(), filepath.Dir(path)+"/", ""))
 		}
 	}
-	if messages = slices.Compact(messages); !slices.Equal(messages, []string{"a.jsonl: no requests"}) {
+	if messages = slices.Compact(messages); !slices.Equal(messages, []string{"a.jsonl: the trace has no requests."}) {
 		t.Errorf("messages %q", messages)
 	}
 }
 
 func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
+	const setByHeader = " does not apply, because the header of a native trace defines it.\n  Remove it."
 	for _, c := range []struct {
 		contents []string
 		o        formats.Options
 		want     string
 	}{
-		{nil, formats.Options{}, "path: found nothing, expected a file"},
-		{[]string{"a,b,c\n1,2,3\n"}, formats.Options{}, "a.jsonl: if this is a request log, say which is which: --column input=FIELD --column output=FIELD\nfound the columns a,b,c\nthe file has no known format; reprise catalog formats lists them"},
-		{[]string{mooncake}, formats.Options{Sessions: true}, "sessions: true: want nothing: it does not apply to the format mooncake"},
-		{[]string{`{"start":{"schema":"reprise.journal","version":1}}`}, formats.Options{}, "a.jsonl: the journal of a recorder, expected a trace: reprise record finish makes it"},
-		{[]string{`{"schema":"reprise.calls","version":1}`}, formats.Options{}, "a.jsonl: the calls of a recording, expected its trace: the file of that name without .calls.jsonl"},
-		{[]string{mooncake, native}, formats.Options{}, "a.jsonl looks like mooncake and b.jsonl like native, expected one format"},
-		{[]string{mooncake}, formats.Options{Format: "moonlight"}, `format: found "moonlight", expected one of ` + invalid.Among("moonlight", formats.Names(), "reprise catalog formats")},
-		{[]string{mooncake}, formats.Options{Format: "native"}, "1 bad row:\n  a.jsonl:1: schema: found nothing, expected reprise.trace"},
-		{[]string{mooncake}, formats.Options{BlockSize: -1}, "block_size: found -1, expected a number of tokens above 0"},
-		{[]string{table}, formats.Options{BlockSize: 16}, "block_size: 16: want nothing: a table has no block ids"},
-		{[]string{native}, formats.Options{BlockSize: 16}, "block_size: 16: want nothing: the header of a native trace defines it"},
-		{[]string{native}, formats.Options{IDs: "file"}, "ids: file: want nothing: the header of a native trace defines it"},
-		{[]string{native}, formats.Options{IDsCover: "full"}, "ids_cover: full: want nothing: the header of a native trace defines it"},
+		{nil, formats.Options{}, "no trace file was given."},
+		{[]string{"a,b,c\n1,2,3\n"}, formats.Options{}, "a.jsonl: the file has no known format.\n" +
+			"  If this is a request log with token counts, say which column is which: --column input=FIELD --column output=FIELD\n" +
+			"  The file has the columns a,b,c.\n  List the known formats: reprise catalog formats"},
+		{[]string{mooncake}, formats.Options{Sessions: true}, "sessions does not apply to the format mooncake.\n  Remove it."},
+		{[]string{`{"start":{"schema":"reprise.journal","version":1}}`}, formats.Options{}, "a.jsonl: the file holds the journal of a recorder, and cannot be read as a trace.\n" +
+			"  Make a trace of it with reprise record finish."},
+		{[]string{`{"schema":"reprise.calls","version":1}`}, formats.Options{}, "a.jsonl: the file holds the calls of a recording, and cannot be read as a trace.\n" +
+			"  Name the recording's trace, which has the same name without .calls.jsonl."},
+		{[]string{mooncake, native}, formats.Options{}, "the files of a trace must have one format, but a.jsonl looks like mooncake and b.jsonl like native.\n" +
+			"  Name files of one format, or merge them first with reprise trace mix."},
+		{[]string{mooncake}, formats.Options{Format: "moonlight"},
+			usererr.Unknown("", "format", "moonlight", formats.Names()).Error() + "\n  List the known formats: reprise catalog formats"},
+		{[]string{mooncake}, formats.Options{Format: "native"}, "a.jsonl:1: no schema was given.\n  Add schema, which must be reprise.trace."},
+		{[]string{mooncake}, formats.Options{BlockSize: -1}, "block_size must be a number of tokens above 0, but is -1."},
+		{[]string{table}, formats.Options{BlockSize: 16}, "block_size does not apply, because a table has no block ids.\n  Remove it."},
+		{[]string{native}, formats.Options{BlockSize: 16}, "block_size" + setByHeader},
+		{[]string{native}, formats.Options{IDs: "file"}, "ids" + setByHeader},
+		{[]string{native}, formats.Options{IDsCover: "full"}, "ids_cover" + setByHeader},
 	} {
 		dir := t.TempDir()
 		var paths []string

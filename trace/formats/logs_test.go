@@ -145,7 +145,7 @@ var logs = []struct {
 		"id":"4","run_type":"llm","parent_run_id":"1","session_id":"project","prompt_tokens":600,"completion_tokens":10
 		"id":"5","run_type":"llm","parent_run_id":"4","session_id":"project","prompt_tokens":300,"completion_tokens":5,"prompt_token_details":{"cache_read":96},"extra":{"metadata":{"thread_id":"a"}}`),
 		want: "100/5@a 300/5@a (2 a sum of other rows) (1 no call of a model) [LangSmith export; …(24 %)]"},
-	{name: "LangSmith's roots", rows: at("start_time", `"id":"1","run_type":"chain","prompt_tokens":9,"completion_tokens":1`), want: "…export all runs, not only the roots"},
+	{name: "LangSmith's roots", rows: at("start_time", `"id":"1","run_type":"chain","prompt_tokens":9,"completion_tokens":1`), want: "…Export all runs, not only the roots…"},
 	{name: "OpenRouter", rows: at("created_at", `
 		"model_permaslug":"small","tokens_prompt":90,"native_tokens_prompt":100,"tokens_completion":4,"native_tokens_completion":5,"native_tokens_reasoning":2
 		"model_permaslug":"small","tokens_prompt":300,"tokens_completion":5,"native_tokens_cached":96
@@ -172,17 +172,17 @@ var logs = []struct {
 		"model":"b","input_tokens":1000,"cache_read_tokens":900,"output_tokens":1`), want: "901/1 902/1 1900/1 1000/1 […] ! the rows of several models…"},
 	{name: "rounding proves nothing", rows: at("ts", `"isl":1020,"cached_tokens":1024,"osl":1`+"\n"+`"isl":2000,"cached_tokens":1024,"osl":1`), want: "…/1 2000/1 […] ! …but not in other rows"},
 
-	{name: "a refusal proposes the flags", rows: at("when", `"it":100,"ot":5,"n":{"x":1}`), want: "…--column time=when --column input=it --column output=ot\nfound the columns when…lists them"},
-	{name: "a refusal of means proposes assumed traffic", rows: at("when", `"avg_it":100,"avg_ot":5`), want: "…give --input, --output and --rate\nfound the columns when…lists them"},
+	{name: "a refusal proposes the flags", rows: at("when", `"it":100,"ot":5,"n":{"x":1}`), want: "…--column time=when --column input=it --column output=ot\n  The file has the columns when…reprise catalog formats"},
+	{name: "a refusal of means proposes assumed traffic", rows: at("when", `"avg_it":100,"avg_ot":5`), want: "…give --input, --output and --rate.\n  The file has the columns when…reprise catalog formats"},
 	{name: "named columns", rows: at("when", `"it":100,"n":{"ot":5},"who":"a"`+"\n"+`"it":300,"n":{"ot":5,"ct":96},"who":"a"`),
 		o: Options{Columns: sheet.Columns{Time: "when", Input: "it", Output: "n.ot", Cached: "N.CT", Session: "who"}}, want: "100/5@a 300/5@a […(24 %)]"},
 	{name: "a name beats a known one", rows: at("ts", `"input_tokens":1,"real":100,"osl":5,"session_id":"x"`),
 		o: Options{Columns: sheet.Columns{Input: "real", Session: sheet.NoColumn}}, want: "100/5 […]"},
-	{name: "a name that no row has", rows: at("ts", `"isl":1,"osl":5,"n":{"a":1}`), o: Options{Columns: sheet.Columns{Cached: "n.b"}}, want: "column.cached: n.b: want one of the columns…n.a"},
+	{name: "a name that no row has", rows: at("ts", `"isl":1,"osl":5,"n":{"a":1}`), o: Options{Columns: sheet.Columns{Cached: "n.b"}}, want: "column.cached names the column \"n.b\"…one of its columns…n.a"},
 	{name: "unread fields", rows: at("ts", `"isl":9,"osl":5,"max_tokens":9,"api_token":"x","first_token_ms":3,"x":{"kv_hit_cache_toks":4,"llm":"m","thread_id":"t","tool_tokens":2,"spare_tokens":0}`),
 		want: "9/5 […] ! some columns are not read: x.kv_hit_cache_toks looks like a count of cached tokens, x.llm looks like a model, x.thread_id looks like a session, " +
 			"x.tool_tokens looks like a count of tokens (use --column cached=x.kv_hit_cache_toks --column model=x.llm --column session=x.thread_id, or none in place of a name)"},
-	{name: "an absurd count", rows: at("ts", `"input_tokens":1,"cache_read_input_tokens":2000000000,"output_tokens":1`), want: "…cache_read_input_tokens: found 2000000001, expected at most…"},
+	{name: "an absurd count", rows: at("ts", `"input_tokens":1,"cache_read_input_tokens":2000000000,"output_tokens":1`), want: "…cache_read_input_tokens must be at most…but is 2000000001.…"},
 }
 
 func TestLogsMeanTheSameInEveryLayout(t *testing.T) {
@@ -255,12 +255,12 @@ func TestEveryFormatNamesItsUnreadFields(t *testing.T) {
 
 func TestEveryFormatRefusesAbsurdCounts(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"timestamp":0,"input_length":2000000000,"output_length":1}`:                                                                   "a.jsonl:1: input tokens",
+		`{"timestamp":0,"input_length":2000000000,"output_length":1}`:                                                                   "a.jsonl:1: the input",
 		`{"input_toks":9,"output_toks":2000000000,"arrival_time_ns":0}`:                                                                 "a.jsonl:1: output_toks",
-		`{"schema":"reprise.trace","version":1}` + "\n" + `{"id":"a","kind":"llm","input":{"length":2000000000},"output":{"length":1}}`: "a.jsonl:2: input tokens",
+		`{"schema":"reprise.trace","version":1}` + "\n" + `{"id":"a","kind":"llm","input":{"length":2000000000},"output":{"length":1}}`: "a.jsonl:2: the input",
 		"ts_s,session_id,isl,osl\n0,a,5,1\n1,a,2000000000,1\nTotal,,2000000005,2":                                                       "a.jsonl:3: isl",
 	} {
-		expect(t, text, told(t, Options{}, "a.jsonl", text), "…1 bad row:…"+want+": found 2000000000, expected at most 16777216 tokens…")
+		expect(t, text, told(t, Options{}, "a.jsonl", text), want+" must be at most 16,777,216 tokens…but is 2000000000.…")
 	}
 }
 

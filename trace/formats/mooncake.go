@@ -26,7 +26,7 @@ func init() {
 }
 
 // deltaGuess tells the user that undeclared rows were read as deltas.
-const deltaGuess = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf "
+var deltaGuess = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " + readWhole.Text
 
 // guessesPrompts reports whether the user chose neither the format nor the meaning of a turn.
 func (o Options) guessesPrompts() bool {
@@ -56,7 +56,7 @@ func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return nil, usererr.Of(err).Advise(readWhole.Key,
 			"If the rows hold whole prompts, add --prompts whole. They were read as added tokens, because %v.", mooncake.ErrDeltas)
 	}
-	t.Report().AddNote(trace.Note{Text: deltaGuess + readWhole.Text, Advice: readWhole})
+	t.Report().AddNote(trace.Note{Text: deltaGuess, Advice: readWhole})
 	return t, nil
 }
 

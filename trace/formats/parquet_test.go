@@ -50,7 +50,7 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 		}
 	}
 	_, err := formats.Open([]string{parquetFolder(t, logged{1773482400000, "", counts{9, -4}})}, formats.Options{})
-	if want := `a.parquet:2: usage.completion_tokens: found "-4"`; !strings.Contains(fmt.Sprint(err), want) {
+	if want := `a.parquet:2: usage.completion_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "-4"`; !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

@@ -139,8 +139,8 @@ func TestMangledLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 	for _, c := range [][2]string{
 		{"prompt," + header + "\n# A heading,0,5,5\n# a remark\nhi,1,5,5\n", "2 calls"},
 		{header + "\n# 0,5,5\n1,5,5\n2,5,5\n", "2 calls"},
-		{header + "\n1.70001E+12,5,5\n", "a spreadsheet rounded it"},
-		{header + ",hash_ids\n1.7E+12,5,5,[1]\n", "a spreadsheet rounded it"},
+		{header + "\n1.70001E+12,5,5\n", "which a spreadsheet has rounded"},
+		{header + ",hash_ids\n1.7E+12,5,5,[1]\n", "which a spreadsheet has rounded"},
 		{`"` + header + "\"\n\"0,5,5\"\n", "each row in one quoted cell"},
 		{"timestamp input_tokens output_tokens\n0 5 5\n", "separated by spaces"},
 		{`{"ts":{"0":1},"prompt_tokens":{"0":5},"completion_tokens":{"0":5}}`, "saved by columns"},

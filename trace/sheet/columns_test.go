@@ -79,11 +79,11 @@ func TestAChoiceBetweenColumnsIsADoubtUnlessTheyAgree(t *testing.T) {
 		{text: "send,timestamp,isl,osl\n0,0,5,1", says: "real send times"},
 		{text: "timestamp,created,isl,osl\n0,0,5,1", says: "arrival times come from column timestamp"},
 		{text: "ts_s,input_tokens,usage.input_tokens,osl\n0,5,5,1", says: "[5/1]"},
-		{text: "ts_s,input_tokens,Input Tokens,osl\n0,5,5,1", says: "choose a column"},
+		{text: "ts_s,input_tokens,Input Tokens,osl\n0,5,5,1", says: "Choose one, as with --column input="},
 		{text: "ts_s,isl,response_length,osl\n0,5,900,1", says: "[5/1]", not: "not from"},
-		{text: "ts_s,isl,osl,hash_ids\n0,5,1,[1]", says: "this is a Mooncake trace"},
-		{text: "hash_ids,isl,osl\n[1],5,1", says: "this is a Mooncake trace"},
-		{text: "ts_s,input_tokens_count,output_count\n0,5,1", says: "say which column is which: --column output=output_count"},
+		{text: "ts_s,isl,osl,hash_ids\n0,5,1,[1]", says: "belongs to the format mooncake"},
+		{text: "hash_ids,isl,osl\n[1],5,1", says: "belongs to the format mooncake"},
+		{text: "ts_s,input_tokens_count,output_count\n0,5,1", says: "Say which column is which: --column output=output_count"},
 		{text: "unix_timestamp_ms,prompt_token_count,eval_count_tokens\n0,5,1", says: "[5/1]", not: "no arrival times"},
 		{text: "isl,osl\n5,1", says: "no arrival times"},
 		{o: Options{Columns: Columns{Time: NoColumn}}, text: "ts_s,isl,osl\n0,5,1", says: "[5/1]", not: "no arrival times"},
@@ -158,7 +158,7 @@ func TestANamedColumnIsFoundByItsSpellingOrRefused(t *testing.T) {
 		{o: Options{Columns: Columns{Model: "meta.who"}}, text: "meta,isl,osl\n\"{\"\"who\"\":\"\"x\"\"}\",5,1", says: "- model: x (1)"},
 		{o: Options{Columns: Columns{Time: "at_ms"}}, text: "at_ms,isl,osl\n0,5,1\n9000,5,1", says: "[5/1 5/1]", not: "has no unit"},
 		{o: Options{Sharing: SharingLogged}, text: "isl,osl\n5,1", says: "a column cached_tokens"},
-		{o: Options{ClassColumn: "tier"}, text: "isl,osl\n5,1", says: "class_column*one of the columns"},
+		{o: Options{ClassColumn: "tier"}, text: "isl,osl\n5,1", says: "class_column*one of its columns"},
 	})
 }
 
@@ -179,7 +179,7 @@ func TestTheLikeliestColumnOfEachRoleIsProposed(t *testing.T) {
 		"in_a,in_b,in_cost_tok,out\n1,2,3,x\n":              "input=in_a --column output=FIELD\n",
 		"t,day,req_resp\n1,2026-03-01 10:00:00,3\n":         "time=day --column input=req_resp --column output=FIELD\n",
 		"response_time,seq,sent_by,isl,osl\n1,2,x,3,4\n":    "time=FIELD\n",
-		"ts,isl,osl,avg_load\n1,2,3,4\n":                    "name them timestamp*if its rows sum up many requests",
+		"ts,isl,osl,avg_load\n1,2,3,4\n":                    "name its columns timestamp*If its rows sum up many requests",
 		"req,osl\n-,1\n7,1\n":                               "which: --column input=req\n",
 		"req,osl\n" + strings.Repeat(",1\n", 100) + "7,1\n": "which: --column input=FIELD\n",
 	} {

@@ -165,9 +165,9 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 
 		table + "1,9":               "5/1 (1 the last line is cut off)",
 		json + `{"ts_s":1,"prompt_`: "5/1 (1 the last line is cut off)",
-		table + "1,9\n2,5,1":        "t.csv:3: row: found 2 cells",
-		table + "1,9,many":          `t.csv:3: osl: found "many"`,
-		table + "1,9,n/a":           `t.csv:3: osl: found "n/a"`,
+		table + "1,9\n2,5,1":        "t.csv:3: the row has 2 cells",
+		table + "1,9,many":          `t.csv:3: osl must be a whole number of tokens from 0 to 2,147,483,647, but is "many"`,
+		table + "1,9,n/a":           `t.csv:3: osl must be a whole number of tokens from 0 to 2,147,483,647, but is "n/a"`,
 
 		"isl,osl,time\n5,1,2026-03-02 14:00:00\n5,1,2026-03-0": "5/1 (1 the last line is cut off)",
 	} {
@@ -197,10 +197,10 @@ func TestGatewaysAreReadAsTheyCome(t *testing.T) {
 		{"ts_s,isl,osl,cache_status\n0,5,1,warm", `5/1 ! the cache status "warm" is not known`},
 		{`{"ts_s":0,"full":{"usageMetadata":{"promptTokenCount":5,"candidatesTokenCount":1,"thoughtsTokenCount":3}}}`, "5/4"},
 		{`{"ts_s":0,"properties":"{\"promptTokens\":[5],\"generatedTokens\":[1]}"}`, "5/1"},
-		{`{"ts_s":0,"promptTokens":[5,100],"generatedTokens":[1]}`, "correct or remove 1 bad row"},
-		{`{"ts_s":0,"a":{"prompt_tokens":5},"b":{"prompt_tokens":6},"osl":1}`, "say which column is which: --column input="},
+		{`{"ts_s":0,"promptTokens":[5,100],"generatedTokens":[1]}`, "Correct or remove this row."},
+		{`{"ts_s":0,"a":{"prompt_tokens":5},"b":{"prompt_tokens":6},"osl":1}`, "Say which column is which: --column input="},
 		{"prompt_length,response_length\n120,3400", "120/3400"},
-		{"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30), "correct or remove 30 bad rows"},
+		{"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30), "and 24 more\n  Correct or remove these rows."},
 	} {
 		if got := meant(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) || strings.Count(got, "\n") >= 8 {
 			t.Errorf("%q:\n got %s\nwant %s", c[0], got, c[1])

@@ -44,7 +44,7 @@ func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
 		{o: Options{OnlyModel: "b"}, text: usual, says: "[6/2]"},
 		{o: Options{OnlyModel: "c"}, text: usual, says: "only_model"},
 		{text: fmt.Sprintf(response, 20_000_000, 7), says: "[5/1 6/2 7/3]"},
-		{text: fmt.Sprintf(response, 18, 20_000_000), says: "found 20000000"},
+		{text: fmt.Sprintf(response, 18, 20_000_000), says: "but is 20000000"},
 		{text: `{"ts_s":0,"isl":5,"osl":1}`, says: "[5/1]", not: "several runs"},
 	})
 	task := tracetest.Tasks(t, mustRead(t, Options{}, usual))[0]
@@ -69,13 +69,13 @@ func TestCountsAreChangedOnlyWhereTheirNamesOrTheirValuesAskForIt(t *testing.T) 
 		{text: cached + "0,a,500,32,1", says: "[500/1]", not: "are added"},
 		{text: cached + "0,a,500,32,1\n1,a,,64,1", says: "[500/1 500/1]"},
 		{text: "isl,osl\n16777216,1", says: "[16777216/1]"},
-		{text: "isl,osl\n16777217,16777217", says: "isl: found 16777217"},
-		{text: "isl,osl\n2147483647,1", says: "found 2147483647", not: "a whole number"},
+		{text: "isl,osl\n16777217,16777217", says: "isl must be at most*but is 16777217"},
+		{text: "isl,osl\n2147483647,1", says: "but is 2147483647", not: "a whole number"},
 		{text: "isl;osl\n1,5;1", says: "a whole number", not: "thousands"},
 		{text: "isl;osl\n,500;1", says: "a whole number", not: "thousands"},
 		{text: "who,isl,osl\na,5,1\nTotal,20000000,1", says: "[5/1]*a row of totals"},
 		{text: "id,parent_id,isl,osl\n1,,20000000,2\n2,1,10000000,1\n3,1,10000000,1", says: "[10000000/1 10000000/1]"},
-		{text: "id,parent_id,isl,osl\n1,,20000000,2", says: "found 20000000"},
+		{text: "id,parent_id,isl,osl\n1,,20000000,2", says: "but is 20000000"},
 		{text: "isl;osl\n1;4.668", says: "[1/4668]"},
 	})
 }
@@ -119,7 +119,7 @@ func TestARowIsNoRequestIfItSumsWarmsUpOrWasAnsweredFromACache(t *testing.T) {
 		{o: Options{Plain: true, Sharing: SharingLogged}, text: "isl,osl,cached_tokens\n50,1,32", says: "one shared prefix from logged cached tokens (64"},
 		{text: "id,isl,osl\na,5,1\na,5,1", says: "[5/1 5/1]"},
 		{text: "ts_s,id,isl,osl\n0,a,5,1\n0,a,5,1\n0,a,5,1\n0,a,5,2", says: "[5/1 5/2]"},
-		{text: "session_id,isl,osl\n1.23457E+15,5,1", says: "session_id: found"},
+		{text: "session_id,isl,osl\n1.23457E+15,5,1", says: "session_id is*which a spreadsheet has rounded"},
 	})
 	expect.Same(t, "repeats", repeats([]uint64{3, 1, 3, 2, 1, 3}), "map[1:2 3:3]")
 }

@@ -60,7 +60,7 @@ func TestPartsThatATotalShowsToOverlapCountOnce(t *testing.T) {
 func TestCountsThatNoModelHasServedAreRefused(t *testing.T) {
 	for row, want := range map[string]string{
 		"900000000,5,0": "input_tokens*900000000", "5,900000000,0": "output_tokens*900000000", "5,5,900000000": "cache_read_input_tokens*900000005",
-		`"1.2,345",5,0`: "thousands separator", "0,5,0": "a prompt that was answered",
+		`"1.2,345",5,0`: "thousands separator", "0,5,0": "at least 1 in a row with output tokens",
 	} {
 		expect.Says(t, row, meant(t, Options{}, "input_tokens,output_tokens,cache_read_input_tokens\n7,7,0\n"+row+"\n"), want)
 	}

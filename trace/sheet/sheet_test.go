@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 )
@@ -57,9 +58,8 @@ func TestDatesAreExactHoweverATableIsSaved(t *testing.T) {
 	if got := describe(t, zoned); got != "0 374/44; 100 396/109" {
 		t.Error(got)
 	}
-	if got := describe(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"); !strings.Contains(got, "t0.csv:1: row: found TIMESTAMP,ContextTokens, expected a column GeneratedTokens, ") {
-		t.Error(got)
-	}
+	const lacksOutput = "t0.csv:1: no column is known to hold the output tokens*GeneratedTokens, *TIMESTAMP,ContextTokens"
+	expect.Says(t, "no output", describe(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"), lacksOutput)
 }
 
 // Failed requests are counted by reason. The newer layout has two extra columns in the middle.
@@ -85,15 +85,21 @@ func TestColumnsAreFoundByNameAndFailedRequestsCounted(t *testing.T) {
 // An invalid number is never read as 0.
 func TestBadCellsAreRefusedWithTheirPlace(t *testing.T) {
 	for row, want := range map[string]string{
-		"abc,200,20": `t0.csv:3: arrived_at: found "abc"`, `"1,5",200,20`: `t0.csv:3: arrived_at: found "1,5"`, ",200,20": `t0.csv:3: arrived_at: found ""`,
-		"-3,200,20": `t0.csv:3: arrived_at: found "-3"`, "NaN,200,20": `t0.csv:3: arrived_at: found "NaN"`, "1e400,200,20": `t0.csv:3: arrived_at: found "1e400"`,
-		"1.5,12.7,20": `t0.csv:3: num_prefill_tokens: found "12.7"`, "1.5,-200,20": `t0.csv:3: num_prefill_tokens: found "-200"`,
-		"1.5,0,20": "t0.csv:3: num_prefill_tokens: found 0", "1.5,200": "t0.csv:3: row: found 2 cells, expected 3", "1.5,200,20,9": "t0.csv:3: row: found 4 cells, expected 3",
-		`1.5,"200,20`: "t0.csv:3: row: found a quote that does not close its cell",
+		"abc,200,20":   `arrived_at must be*but is "abc"`,
+		`"1,5",200,20`: `arrived_at must be*but is "1,5"`,
+		",200,20":      `arrived_at must be*but is empty`,
+		"-3,200,20":    `arrived_at must be*but is "-3"`,
+		"NaN,200,20":   `arrived_at must be*but is "NaN"`,
+		"1e400,200,20": `arrived_at must be*but is "1e400"`,
+		"1.5,12.7,20":  `num_prefill_tokens must be*but is "12.7"`,
+		"1.5,-200,20":  `num_prefill_tokens must be*but is "-200"`,
+		"1.5,0,20":     "num_prefill_tokens must be*but is 0",
+		"1.5,200":      "the row has 2 cells, but the header has 3",
+		"1.5,200,20,9": "the row has 4 cells, but the header has 3",
+		`1.5,"200,20`:  "the row has a quote that does not enclose a whole cell",
 	} {
-		if got := describe(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0,100,10\n"+row+"\n3,300,30\n"); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", row, got)
-		}
+		got := describe(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0,100,10\n"+row+"\n3,300,30\n")
+		expect.Says(t, row, got, "t0.csv:3: "+want)
 	}
 	if got := describe(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0.0001,12.0,1e1\n"); got != "0.1 12/10" {
 		t.Error(got)
@@ -105,8 +111,8 @@ func TestTimesAreSecondsUnlessTheColumnSaysMs(t *testing.T) {
 		"timestamp,input_tokens,output_tokens\n1.1,5,6\n0.3,7,8\n":                                 "300 7/8; 1100 5/6",
 		"arrival_ms,prompt_tokens,completion_tokens\n1.5,5,6\n":                                    "1.5 5/6",
 		"Input Tokens,Output Tokens\n5,6\n":                                                        "NaN 5/6",
-		"time,time_ms,input_tokens,output_tokens\n1,1,5,6\n":                                       "one column timestamp",
-		"timestamp,input_tokens,output_tokens\n01/02/2024 10:00:00,5,6\n01/03/2024 10:00:00,5,6\n": `found "01/02/2024 10:00:00"`,
+		"time,time_ms,input_tokens,output_tokens\n1,1,5,6\n":                                       "both look like the request's time",
+		"timestamp,input_tokens,output_tokens\n01/02/2024 10:00:00,5,6\n01/03/2024 10:00:00,5,6\n": `has dates like "01/02/2024 10:00:00"`,
 		"timestamp,input_tokens,output_tokens\n":                                                   "no requests",
 	} {
 		if got := describe(t, text); got != want && !strings.Contains(got, want) {
@@ -137,12 +143,12 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 		{head + "0,1,1\n1,2,2\n2,4,4\n3,7,7", "3000 7/7", "t0.csv:5 is the sum of all other rows"},
 		{head + "0,5,6\n0.5,,\n" + head + "1,7,8\n(3 rows)", "0 5/6; 500 7/8; 1000 7/8", "token counts are missing in 1 row"},
 		{`{"created":1700000000,"usage":{"prompt_tokens":5,"completion_tokens":"6"}}`, "1.7e+12 5/6", ""},
-		{head + "0,1,1\n1700000000,5,6\n1700000001,7,8", `:2: timestamp: found "0", expected Unix time in seconds like 1700000000`, ""},
+		{head + "0,1,1\n1700000000,5,6\n1700000001,7,8", `:2: timestamp must be Unix time in seconds like 1700000000, but is "0"`, ""},
 		{head + "1700000000,5,6\n1700000001000,7,8", "cannot mix two clocks", ""},
-		{head + "2024-01-31 10:00:00,5,6\n12.5,7,8", `:3: timestamp: found "12.5", expected a date`, ""},
+		{head + "2024-01-31 10:00:00,5,6\n12.5,7,8", `:3: timestamp must be a date like 2024-01-31 10:00:00, but is "12.5"`, ""},
 		{head + "2024-01-31 10:00:00,5,6\n1970-01-01 00:00:00,7,8", "within ten years", ""},
 		{head + "45352.416678,5,6", "serial dates", ""},
-		{"\nTitle\nnote," + head + "\"a\n\nb\",0,5,6\nc,1,x,8", `:7: input_tokens: found "x"`, ""},
+		{"\nTitle\nnote," + head + "\"a\n\nb\",0,5,6\nc,1,x,8", `:7: input_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "x"`, ""},
 	} {
 		if got := describe(t, c.text); !strings.Contains(got, c.want) {
 			t.Errorf("%q: %s, want %s", c.text, got, c.want)

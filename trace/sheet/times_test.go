@@ -84,7 +84,7 @@ func TestALaterRowMayShowWhetherTheDayOrTheMonthComesFirst(t *testing.T) {
 	checkLogs(t, []logCase{
 		{text: "ts,isl,osl\n01/02/2024 00:00,1,1\n01/02/2024 23:59,2,1", says: "[1/1 2/1]"},
 		{text: "ts,isl,osl\n01/01/2024 00:00,1,1\n02/01/2024 00:00,2,1", says: "no row shows whether"},
-		{text: "ts,isl,osl\nsoon,1,1", says: "expected seconds"},
+		{text: "ts,isl,osl\nsoon,1,1", says: "must be 0 or more seconds"},
 	})
 }
 
@@ -320,7 +320,7 @@ func TestALineIsTornIfItIsTheBeginningOfARow(t *testing.T) {
 	for _, head := range []string{"time,isl,osl\n2026-03-02 14:00:00,5,1\n", "isl,osl,time\n5,1,1700000000\n"} {
 		expect.Same(t, head, fileOf(t, head).endsInTornDate([]string{"2", "2", "2"}), false)
 	}
-	checkLogs(t, []logCase{{text: "isl,osl\n5,1\n5", says: "1 cut-off line left out"}, {text: "isl,osl\n5", says: "found 1 cell"}})
+	checkLogs(t, []logCase{{text: "isl,osl\n5,1\n5", says: "1 cut-off line left out"}, {text: "isl,osl\n5", says: "the row has 1 cell"}})
 }
 
 func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {

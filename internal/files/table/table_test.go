@@ -41,11 +41,11 @@ func TestInvalidCellsAreLocated(t *testing.T) {
 		read func(*Row)
 		want string
 	}{
-		{sample, func(r *Row) { r.Text("nam") }, "t.csv:3: nam: no such column: want it beside name, size, note"},
-		{sample, func(r *Row) { r.Number("name") }, `t.csv:3: name: "a": want a finite number`},
-		{sample, func(r *Row) { r.Int("size") }, "t.csv:3: size: 1.5: want a whole number"},
-		{"x\nNaN\n", func(r *Row) { r.Number("x") }, `t.csv:2: x: "NaN": want a finite number`},
-		{"x\n1e300\n", func(r *Row) { r.Int("x") }, "t.csv:2: x: 1e300: want a whole number"},
+		{sample, func(r *Row) { r.Text("nam") }, "t.csv:3: the column nam is missing.\n  Add it beside name, size and note."},
+		{sample, func(r *Row) { r.Number("name") }, `t.csv:3: name must be a finite number, but is "a".`},
+		{sample, func(r *Row) { r.Int("size") }, "t.csv:3: size must be a whole number, but is 1.5."},
+		{"x\nNaN\n", func(r *Row) { r.Number("x") }, `t.csv:2: x must be a finite number, but is "NaN".`},
+		{"x\n1e300\n", func(r *Row) { r.Int("x") }, "t.csv:2: x must be a whole number, but is 1e300."},
 	} {
 		table := read(t, c.text)
 		for r := range table.Rows() {
@@ -77,7 +77,7 @@ func TestMissingColumnIsReportedOnce(t *testing.T) {
 	for r := range table.Rows() {
 		r.Number("weight")
 	}
-	if err := table.Err(); err == nil || err.Error() != "t.csv:3: weight: no such column: want it beside name, size, note" {
+	if err := table.Err(); err == nil || err.Error() != "t.csv:3: the column weight is missing.\n  Add it beside name, size and note." {
 		t.Error(err)
 	}
 }
@@ -102,9 +102,9 @@ func TestTablesOfSpreadsheetsAreRead(t *testing.T) {
 
 func TestMalformedTablesAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"":            "t.csv: want a header and rows",
-		"a,a\n1,2\n":  `t.csv: column "a" appears twice`,
-		"a,b\n1\n":    "t.csv:2: 1 cells: want 2, as the header has",
+		"":            "t.csv: the file holds no table.\n  Write the column names in the first line, and the rows below it.",
+		"a,a\n1,2\n":  "t.csv: the column \"a\" appears twice.\n  Remove or rename one of them.",
+		"a,b\n1\n":    "t.csv:2: the row has 1 cell, but the header has 2.",
 		"\x1f\x8bxyz": "t.csv:",
 	} {
 		if _, err := Read("t.csv", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -42,7 +42,7 @@ func TestACodeFenceKeepsLineNumbers(t *testing.T) {
 }
 
 func TestBinaryFilesAreNamed(t *testing.T) {
-	for stored, want := range map[string]string{"PK\x03\x04\x14": ".xlsx", "PAR1\x15\x04": "damaged or unsupported Parquet", "BZh91AY&SY": "bzip2", "\x1f\x8bxyz": "unpacking gzip"} {
+	for stored, want := range map[string]string{"PK\x03\x04\x14": ".xlsx", "PAR1\x15\x04": "Parquet file is damaged or not supported", "BZh91AY&SY": "bzip2", "\x1f\x8bxyz": "gzip data cannot be unpacked"} {
 		if _, err := Decode([]byte(stored)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", stored, err)
 		}

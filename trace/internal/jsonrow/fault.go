@@ -25,6 +25,7 @@ const (
 	missingField
 	repeatedField
 	badSyntax
+	noValue
 	cutOff
 	trailingComma
 	trailingText
@@ -56,6 +57,8 @@ func (f *Fault) Wording() *usererr.Error {
 			Remedy("Give each field once, under one of its names.")
 	case badSyntax:
 		return usererr.New("the JSON is broken%s, where it has %s in place of %s", position, f.Value, f.Want)
+	case noValue:
+		return usererr.New("the JSON is broken%s, where a value is missing", position)
 	case cutOff:
 		return usererr.New("the JSON ends too early%s, where %s must follow", position, f.Want)
 	case trailingComma:

@@ -182,7 +182,7 @@ func (s *Scanner) failAs(kind faultKind, want string) {
 	case s.at == len(s.line):
 		kind = cutOff
 	case kind == badValue && s.atDelimiter():
-		kind = badSyntax
+		kind = noValue
 	}
 
 	found := s.found()

@@ -94,7 +94,7 @@ func TestUnexpectedValuesAreFaults(t *testing.T) {
 		{`{"count":1,"time":-3}`, "time: -3, want a time"},
 		{`{"count":1,"time":}`, "time: nothing, want a time"},
 		{`{"count":1,"in":{"n":-1}}`, "in.n: -1, want a count"},
-		{`{"count":1,"in":3}`, "in: 3, want an object in {}"},
+		{`{"count":1,"in":3}`, "in: 3, want a JSON object in {}"},
 		{`{"count":1,"ids":[-1]}`, "ids: -1, want an id"},
 		{`{"count":1,"ids":[9007199254740992.0]}`, "ids: 9007199254740992.0, want an id"},
 		{`{"count":1,"ids":[18446744073709551616]}`, "ids: 18446744073709551616, want an id"},
@@ -112,9 +112,9 @@ func TestUnexpectedValuesAreFaults(t *testing.T) {
 		{`{"count":1}{"count":2}`, `: {"count":2}, want one object on the line`},
 		{`{"count":1,"time":2`, "time: the end of the line, want a comma or }"},
 		{`{"count":1,"ti`, `: "ti, want a key in quotes`},
-		{`[1,2]`, ": [1,2], want an object in {}"},
-		{`17`, ": 17, want an object in {}"},
-		{``, ": the end of the line, want an object in {}"},
+		{`[1,2]`, ": [1,2], want a JSON object in {}"},
+		{`17`, ": 17, want a JSON object in {}"},
+		{``, ": the end of the line, want a JSON object in {}"},
 	} {
 		var s Scanner
 		got := ""
@@ -141,8 +141,8 @@ func TestDeepNestingEndsInAFault(t *testing.T) {
 func TestTimesAreBounded(t *testing.T) {
 	for text, want := range map[string]string{
 		"1e15":             "",
-		"1000000000000001": "milliseconds, at most 1e15",
-		"1e300":            "milliseconds, at most 1e15",
+		"1000000000000001": "at most 1e15 milliseconds",
+		"1e300":            "at most 1e15 milliseconds",
 		"-1":               "a time",
 		"-0":               "",
 	} {

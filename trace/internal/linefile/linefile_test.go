@@ -293,7 +293,7 @@ func TestOutputErrorsNameTheFinalPath(t *testing.T) {
 }
 
 func TestFoldersAreRefused(t *testing.T) {
-	if _, err := Open(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is a directory") {
+	if _, err := Open(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is a folder") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -44,5 +44,5 @@ func DelayOnFirstTurn(at trace.Place, delayMs float64) *trace.Fault {
 func MixedClocks(at trace.Place, field, value, otherTimes string) *trace.Fault {
 	fault := at.Fault(field, value, otherTimes)
 	return fault.Worded(usererr.Invalid(usererr.This, usererr.Words("%s", value), otherTimes).
-		Remedy("Convert all times to one clock, because a trace cannot mix two."))
+		Remedy("Write all times in the same way, because a trace cannot mix two clocks."))
 }

@@ -1,8 +1,10 @@
 package reading
 
 import (
-	"fmt"
+	"slices"
 	"testing"
+
+	"github.com/reprise-sim/reprise/trace"
 )
 
 func TestCountingAKnownModelTakesNoMemory(t *testing.T) {
@@ -12,7 +14,8 @@ func TestCountingAKnownModelTakesNoMemory(t *testing.T) {
 	if n := testing.AllocsPerRun(9, func() { u.See(string(key), big) }); n != 0 {
 		t.Errorf("%v allocations a row", n)
 	}
-	if got, want := fmt.Sprint(u.Notes("", "pick")), "["+SeveralModels+"big (10), small (1); pick]"; got != want {
-		t.Errorf("%s, want %s", got, want)
+	want := []trace.Note{{Text: SeveralModels + "big (10), small (1); pick"}}
+	if got := u.Notes("", "pick"); !slices.Equal(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
 	}
 }
