@@ -85,7 +85,7 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 				s.Fail("", jsonrow.Excerpt(name), nativeSchema)
 			}
 		case "version":
-			if v := s.Count("a version"); v != nativeVersion {
+			if v := s.Count("a whole number"); v != nativeVersion {
 				s.Fail("", fmt.Sprint(v), fmt.Sprintf("%d, the version this Reprise reads", nativeVersion))
 			}
 		case "block_size":

@@ -18,7 +18,7 @@ func newTraceValidate() *cobra.Command {
 		Use:   "validate FILE...",
 		Short: "Check every row of a trace",
 		Long: `Check every row of a trace. If any are bad, list the first 20 with line, field, value and
-expectation, and exit with 2. Of a request log, list the first six.`,
+expectation, and exit with 2. Of a request log, list the first few.`,
 		Example: `  reprise trace validate examples/mooncake.jsonl.gz
   reprise trace validate examples/sessions.jsonl --block-size 16`,
 		Args: requireFiles,

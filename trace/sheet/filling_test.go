@@ -197,13 +197,23 @@ func TestGatewaysAreReadAsTheyCome(t *testing.T) {
 		{"ts_s,isl,osl,cache_status\n0,5,1,warm", `5/1 ! the cache status "warm" is not known`},
 		{`{"ts_s":0,"full":{"usageMetadata":{"promptTokenCount":5,"candidatesTokenCount":1,"thoughtsTokenCount":3}}}`, "5/4"},
 		{`{"ts_s":0,"properties":"{\"promptTokens\":[5],\"generatedTokens\":[1]}"}`, "5/1"},
-		{`{"ts_s":0,"promptTokens":[5,100],"generatedTokens":[1]}`, "Correct or remove this row."},
-		{`{"ts_s":0,"a":{"prompt_tokens":5},"b":{"prompt_tokens":6},"osl":1}`, "Say which column is which: --column input="},
 		{"prompt_length,response_length\n120,3400", "120/3400"},
-		{"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30), "and 24 more\n  Correct or remove these rows."},
 	} {
-		if got := meant(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) || strings.Count(got, "\n") >= 8 {
+		if got := meant(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) {
 			t.Errorf("%q:\n got %s\nwant %s", c[0], got, c[1])
+		}
+	}
+}
+
+func TestALogIsRefusedInEightLinesWithARemedy(t *testing.T) {
+	for log, want := range map[string]string{
+		`{"ts_s":0,"promptTokens":[5,100],"generatedTokens":[1]}`:              "Correct or remove this row.",
+		`{"ts_s":0,"a":{"prompt_tokens":5},"b":{"prompt_tokens":6},"osl":1}`:   "Say which column is which: --column input=",
+		"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30):                       "and 25 more\n  Correct or remove these rows.",
+		"ts_s,isl,osl\n0,5,1\n" + strings.Repeat("1.7E+12,5,1\n0,5,1,1\n", 15): "and 26 more\n  Use the original file",
+	} {
+		if got := meant(t, Options{}, log); !strings.Contains(got, want) || strings.Count(got, "\n") >= 8 {
+			t.Errorf("%q:\n got %s\nwant %s", log, got, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
@@ -14,17 +15,25 @@ func (r refusal) Unwrap() error { return r.all }
 
 func (r refusal) Error() string { return r.Message().Error() }
 
-// Message returns the list and its remedies.
+// Message returns as many bad rows as fit into eight lines together with their remedies.
 func (r refusal) Message() *usererr.Error {
-	const mostRows = 6
-	shown := min(len(r.all.Faults), mostRows)
-	brief := trace.Refusal{Faults: r.all.Faults[:shown], More: r.all.More + len(r.all.Faults) - shown}
+	const maxLines = 8
+	numRows := min(len(r.all.Faults), maxLines)
+	for numRows > 1 && strings.Count(r.firstRows(numRows).Error(), "\n") >= maxLines {
+		numRows--
+	}
+	return r.firstRows(numRows)
+}
+
+// firstRows lists some of the bad rows, and counts the others.
+func (r refusal) firstRows(numRows int) *usererr.Error {
+	brief := trace.Refusal{Faults: r.all.Faults[:numRows], More: r.all.More + len(r.all.Faults) - numRows}
 	message := brief.Message()
 
 	switch {
 	case message.Remedies() != nil:
 		return message
-	case shown == 1:
+	case len(r.all.Faults) == 1:
 		return message.Remedy("Correct or remove this row.")
 	}
 	return message.Remedy("Correct or remove these rows.")

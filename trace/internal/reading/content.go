@@ -95,13 +95,15 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 		return nil
 	}
 	if len(ids) != int(n) {
-		v.Found(human.Plural(len(ids), "id"), fmt.Sprintf("%d: one for each token", n))
+		message := jsonrow.WrongLength(len(ids), "id", int(n), "one for each token")
+		v.Refuse(human.Plural(len(ids), "id"), human.Plural(n, "id"), message)
 		return nil
 	}
 	p.tokens = p.tokens[:0]
 	for _, id := range ids {
 		if id > math.MaxUint32 {
-			v.Found(fmt.Sprint(int64(id)), "a token id, from 0 to 4294967295")
+			const valid = "a token id from 0 to 4,294,967,295"
+			v.Refuse(fmt.Sprint(int64(id)), valid, usererr.Invalid(usererr.Words("an item of %s", usererr.This), int64(id), valid))
 		}
 		p.tokens = append(p.tokens, uint32(id))
 	}

@@ -227,7 +227,7 @@ func (t *tornRows) finish(rows int) error {
 // object returns v. If v is another type, the fault does not quote it, since it could be a prompt.
 func object(v jsonrow.Value) jsonrow.Value {
 	if v.Exists() && !v.IsObject() {
-		v.Found("another value", "an object in {}")
+		v.Found("another kind of value", "a JSON object in {}")
 	}
 	return v
 }
