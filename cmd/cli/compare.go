@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -189,7 +189,7 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	case len(paths) == 1:
 		return usererr.New("compare needs two runs, but only %s was given", args[0]).
-			Remedy("Add the run to compare it with: reprise compare %s OTHER", servercmd.Quote(args[0]))
+			Remedy("Add the run to compare it with: reprise compare %s OTHER", shell.Quote(args[0]))
 	case len(paths) > 2:
 		return usererr.New("compare cannot tell which of the %d runs are the base", len(paths)).
 			Remedy(`Put "--" between the two sides: reprise compare BASE... -- NEW...`)

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 )
@@ -142,7 +142,7 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
 		return err
 	}
-	next := "reprise recommend --fitted " + servercmd.Quote(f.out) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
+	next := "reprise recommend --fitted " + shell.Quote(f.out) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
 	return fail(err)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/run/deploy"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -62,7 +62,7 @@ func offerCommands(err error, args []string) error {
 		case attached && maySeeSecret.MatchString(flag):
 			arg = flag + "=…"
 		}
-		command += " " + servercmd.Quote(arg)
+		command += " " + shell.Quote(arg)
 	}
 
 	message := usererr.Of(err)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/compare"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -79,11 +79,11 @@ func (f *replayFlags) fitAdvice(dir string) string {
 		return `"reprise fit --requests" corrects the prediction`
 	}
 
-	command := "reprise fit --requests " + servercmd.Quote(dir) + " --config " + servercmd.Quote(f.predictedDir)
+	command := "reprise fit --requests " + shell.Quote(dir) + " --config " + shell.Quote(f.predictedDir)
 	if pools := f.config.Plan().Pools; len(pools) == 1 && pools[0].Instances > len(f.settings.Targets) {
 		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit asks what a single target stood for
 	}
-	return command + " --out " + servercmd.Quote(fittedFileBeside(dir))
+	return command + " --out " + shell.Quote(fittedFileBeside(dir))
 }
 
 // fittedFileBeside names the file for a run's correction. Inside the run's folder, it would make --overwrite refuse that folder.

@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -165,13 +165,13 @@ func (d *diagnoser) preferSameGPUs() {
 func (d *diagnoser) setFlags() {
 	o := &d.options
 	for _, targets := range o.SLO {
-		d.inputFlags += " --slo " + servercmd.Quote(targets)
+		d.inputFlags += " --slo " + shell.Quote(targets)
 	}
 	if d.run.Assumed() && d.Target.TTFTMs != nil && *d.Target.TTFTMs < math.MaxFloat64 {
 		d.inputFlags += fmt.Sprintf(" --slo 'ttft<=%.3fms'", math.Ceil(1000**d.Target.TTFTMs)/1000)
 	}
 	for _, path := range o.Trace {
-		d.inputFlags += " --trace " + servercmd.Quote(path)
+		d.inputFlags += " --trace " + shell.Quote(path)
 	}
 	dropsOwnShare := o.Target != nil && d.Attain != o.Target.Share()
 	if o.Attain > 0 || dropsOwnShare {

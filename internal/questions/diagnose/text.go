@@ -8,9 +8,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/slo"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -83,7 +83,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 // Advice says what to do next, and with which command. The command names the run as dir. Both results are "" if no
 // change was tried.
 func (d *Diagnosis) Advice(dir string) (text, command string) {
-	inputs := servercmd.Quote(dir) + d.inputFlags
+	inputs := shell.Quote(dir) + d.inputFlags
 	search := "reprise recommend " + inputs + d.attainFlag
 	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets || c.verdict == slo.Unreached })
 	switch {

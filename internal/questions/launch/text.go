@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
 // Comment returns a text as comment lines of a script or of YAML, which no name in it can break out of.
@@ -227,7 +228,7 @@ func (w *writer) writeNotes(p *page) {
 		p.line("\n# By hand:")
 	}
 	for _, sentence := range w.Missing {
-		p.line(`printf '%%s: %%s\n' "$0" %s >&2`, servercmd.Quote(human.EscapeControls(sentence)))
+		p.line(`printf '%%s: %%s\n' "$0" %s >&2`, shell.Quote(human.EscapeControls(sentence)))
 	}
 }
 

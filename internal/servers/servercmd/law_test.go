@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -90,7 +91,7 @@ func checkpointFor(flags string) string {
 func commandOf(engine, flags string) string {
 	text := map[string]string{"vllm": "vllm serve ", "sglang": "sglang serve --model-path ", "trtllm": "trtllm-serve "}[engine] + checkpointFor(flags)
 	for flag := range strings.FieldsSeq(flags) {
-		text += " " + servercmd.Quote("--"+flag)
+		text += " " + shell.Quote("--"+flag)
 	}
 	return text
 }

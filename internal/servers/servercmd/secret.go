@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
 // Variables stands between the user's words and a script. It replaces secrets, and values that only the
@@ -220,7 +221,7 @@ func (v *Variables) Word(text string) string {
 	var word strings.Builder
 	for _, part := range script.Parts(v.hideRepeated(text)) {
 		if !part.Variable {
-			word.WriteString(Quote(part.Text))
+			word.WriteString(shell.Quote(part.Text))
 			continue
 		}
 		name := cmp.Or(part.Text, "VALUE")
@@ -228,14 +229,4 @@ func (v *Variables) Word(text string) string {
 		v.used = append(v.used, name)
 	}
 	return cmp.Or(word.String(), "''")
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// Quote writes a text as one word of a POSIX shell, which expands nothing in it.
-func Quote(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.NewReplacer("'", `'\''`, "\x00", "").Replace(text) + "'"
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
 // slowerLabel names the second curve. It is a scenario, and no range of errors.
@@ -134,11 +135,11 @@ func (c command) words() []string {
 				value = file.name
 			}
 		}
-		value = servercmd.Quote(value)
+		value = shell.Quote(value)
 		if flag == "--"+lineField.flag {
 			value = "- < launch-line.txt"
 			if line, ok := servercmd.WithoutSecrets(c.line); ok {
-				value = servercmd.Quote(line)
+				value = shell.Quote(line)
 			}
 		}
 		words = append(words, human.Join(" ", flag, value))
