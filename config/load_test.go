@@ -153,6 +153,17 @@ func visit(all []keys.Key, f func(keys.Key)) {
 	}
 }
 
+func TestOnlyACommandWithTrafficFlagsOffersThem(t *testing.T) {
+	for want, flags := range map[string]map[string]string{
+		"Name a trace file.":                 {"seed": "--seed"},
+		"describe the traffic: --input 1000": {"trace.input": "--input"},
+	} {
+		if _, err := config.Load(config.Sources{Flags: flags}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v, want %s", flags, err, want)
+		}
+	}
+}
+
 func TestReservedKeysAreRefused(t *testing.T) {
 	known := map[string]bool{}
 	visit(keys.Walk(config.Defaults()), func(k keys.Key) { known[k.Path] = true })

@@ -7,7 +7,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// The messages that several checks share. usererr.This is the setting at fault.
+// The messages that several checks or commands share. usererr.This is the setting at fault.
+
+// missingTraffic asks for a trace, and with offersMeans for the means of the traffic instead.
+func missingTraffic(offersMeans bool) *usererr.Error {
+	missing := usererr.Missing("traffic")
+	if !offersMeans {
+		return missing.Remedy("Name a trace file.")
+	}
+	return missing.Remedy("Name a trace file, or describe the traffic: %s %s %s",
+		usererr.Key("trace.input").To(1000), usererr.Key("trace.output").To(200), usererr.Key("arrival.rate").To(2))
+}
 
 // conflictWith says that the setting cannot be used with another key.
 func conflictWith(otherKey, reason string) *usererr.Error {
