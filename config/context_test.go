@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -65,28 +66,26 @@ func TestOnlySizesThatStartAreAccepted(t *testing.T) {
 		largest             int    // without the key
 		want                string // in the error
 	}{
-		{"vllm", "kimi-k2.5", "DCP=3", 8, "3: want 1 or 2 or 4 or 8: the size must divide"},
-		{"vllm", "kimi-k2.5", "DCP=0", 8, "0: want from 1 to"},
-		{"vllm", "llama-3.1-70b", "DCP=2", 1, "want 1: vLLM divides the context only among GPUs with the same KV head"},
-		{"vllm", "qwen3-235b-a22b", "DCP=4", 2, "want 1 or 2: "},
+		{"vllm", "kimi-k2.5", "DCP=3", 8, "cannot be 3, because the size must divide*Use 1, 2, 4 or 8."},
+		{"vllm", "kimi-k2.5", "DCP=0", 8, "must be from 1 to*is 0"},
+		{"vllm", "llama-3.1-70b", "DCP=2", 1, "vLLM divides the context only among GPUs with the same KV head*Use 1."},
+		{"vllm", "qwen3-235b-a22b", "DCP=4", 2, "Use 1 or 2."},
 		{"sglang", "llama-3.1-70b", "DCP=2", 1, ""},
 		{"vllm", "gemma-3-1b", "engine.tensor_parallel_size=4 DCP=2", 1, "sliding windows"},
 		{"sglang", "gpt-oss-120b", "DCP=2", 1, "sliding windows"},
 		{"trtllm", "kimi-k2.5", "DCP=8", 1, "only vLLM and SGLang"},
 		{"vllm", "qwen3-235b-a22b", host + "DCP=2", 2, ""},
-		{"sglang", "qwen3-235b-a22b", host + "DCP=2", 1, "want 1: SGLang's HiCache"},
+		{"sglang", "qwen3-235b-a22b", host + "DCP=2", 1, "SGLang's HiCache*Use 1."},
 		{"vllm", "qwen3-235b-a22b", pools + "DCP=2", 1, "only with MLA"},
-		{"vllm", "kimi-k2.5", pools + "cluster.decode.DCP=4", 8, "cluster.decode.engine.decode_context_parallel_size: 4: want 1 or 8: vLLM's NIXL"},
+		{"vllm", "kimi-k2.5", pools + "cluster.decode.DCP=4", 8, "cluster.decode.engine.decode_context_parallel_size cannot be 4*vLLM's NIXL*Use 1 or 8."},
 		{"vllm", "kimi-k2.5", pools + "cluster.decode.DCP=8", 8, ""},
 		{"vllm", "kimi-linear-48b-a3b", pools + "cluster.decode.DCP=8", 8, "Mamba states"},
 		{"sglang", "kimi-k2.5", pools + "cluster.decode.DCP=4", 8, ""},
-		{"sglang", "kimi-k2.5", pools + "cluster.prefill.DCP=4", 8, "the prefill pool has 4"},
+		{"sglang", "kimi-k2.5", pools + "cluster.prefill.DCP=4", 8, "the prefill pool's 4"},
 		{"sglang", "deepseek-v3.2", pools + "DCP=8", 1, ""},
 	} {
 		_, err := config.Load(onEight(c.backend, c.model, c.set))
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%+v: %v", c, err)
-		}
+		expect.Says(t, c, err, c.want)
 		plan := load(t, onEight(c.backend, c.model, c.set[:strings.LastIndex(c.set, " ")+1])).Plan()
 		if p := &plan.Pools[0]; p.LargestDCP(run.Use(p.Role, &plan.Cache)) != c.largest {
 			t.Errorf("%+v: the largest size is %d", c, p.LargestDCP(run.Use(p.Role, &plan.Cache)))

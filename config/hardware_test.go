@@ -34,8 +34,9 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 		set  []string
 		want string
 	}{
-		{named[:1], "latency.model_name: not set: want a language model to run on the GPU"},
-		{append(named, "latency.model=polynomial"), "latency.gpu: set: want nothing: model polynomial does not use it (latency.model: fitted, roofline, table)"},
+		{named[:1], "no model was given.\n  Add one, such as --set latency.model_name="},
+		{append(named, "latency.model=polynomial"), "latency.gpu does not apply to the latency model polynomial.\n" +
+			"    Remove the setting, or set latency.model to fitted, roofline or table."},
 	} {
 		if _, err := config.Load(config.Sources{Trace: []string{rows(t, 1)}, Set: c.set}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: %v", c.set, err)

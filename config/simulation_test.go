@@ -272,7 +272,8 @@ func TestTraceErrorsLocateTheSetting(t *testing.T) {
 	far := write(t, t.TempDir(), "far.jsonl", `{"timestamp":0,"input_length":5,"output_length":5}`+"\n"+`{"timestamp":1e11,"input_length":5,"output_length":5}`+"\n")
 	out := filepath.Join(t.TempDir(), "run")
 	_, err = config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}}), config.Options{})
-	want = "output.sample_interval_ms: 1000: want more: tasks arrive over 1e+11 ms, which would be 2e+08 lines of instances.csv; 2e+04 ms give 10000000, output.samples: false gives none"
+	want = `output.sample_interval_ms is 1000, which gives 2e+08 lines of instances.csv over 1e+11 ms, but the limit is 10,000,000.
+  Use --set output.sample_interval_ms=20001 or more, or write no samples with --set output.samples=false.`
 	if err == nil || err.Error() != want || len(entries(t, out)) > 0 {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
