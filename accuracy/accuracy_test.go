@@ -31,10 +31,10 @@ func TestRowsOfOneRunAreJoined(t *testing.T) {
 
 func TestMalformedRowsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                    "m.csv: want a header and rows",
-		"source,model\nx,y\n": "m.csv: no column hardware",
-		header + "1,g,s,A,h100_sxm,m,vllm,agg,closed-loop,many,1,1,,,ttft,mean,1,ms\n": `m.csv:2: isl: "many": want a finite number`,
-		header + "1,g\n": "2 cells: want 18, as the header has",
+		"":                    "m.csv: the file holds no table",
+		"source,model\nx,y\n": "m.csv has no column hardware",
+		header + "1,g,s,A,h100_sxm,m,vllm,agg,closed-loop,many,1,1,,,ttft,mean,1,ms\n": `m.csv:2: isl must be a finite number, but is "many"`,
+		header + "1,g\n": "2 cells, but the header has 18",
 	} {
 		if _, err := Read("m.csv", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
@@ -183,12 +183,12 @@ func TestUnsupportedCasesAreSkipped(t *testing.T) {
 		{func(c *Case) { c.Trust = "C" }, "trust C"},
 		{func(c *Case) { c.Hardware = "tpu_v9" }, "hardware tpu_v9: not in the catalogue"},
 		{func(c *Case) { c.Model = "GPT-J 6B" }, "model GPT-J 6B: not in the catalogue"},
-		{func(c *Case) { c.Mode = "disagg" }, "want prefill_tp_size"},
+		{func(c *Case) { c.Mode = "disagg" }, "needs prefill_tp_size"},
 		{func(c *Case) { c.Arrival = "bursts" }, "mode agg, arrival bursts: not simulated"},
-		{func(c *Case) { c.Concurrency = 1 << 30 }, "requests: want 1 to"},
-		{func(c *Case) { c.Output = 0 }, "lengths: want"},
+		{func(c *Case) { c.Concurrency = 1 << 30 }, "the load must have 1 to"},
+		{func(c *Case) { c.Output = 0 }, "the lengths of prompts and outputs must"},
 		{func(c *Case) { c.Extra = map[string]string{"engine.speed": "2"} }, "engine.speed"},
-		{func(c *Case) { c.TP = 3 }, "32 heads over 3 GPUs"},
+		{func(c *Case) { c.TP = 3 }, "32 attention heads of llama-3.1-8b, but is 3"},
 		{func(c *Case) { c.Engine = "lightllm" }, `engine "lightllm"`},
 	} {
 		odd := known

@@ -143,11 +143,11 @@ func TestDescribedRunsShareTheirPrefixes(t *testing.T) {
 
 func TestMalformedDescriptionsAreRejected(t *testing.T) {
 	for _, c := range [][3]string{
-		{`"sessions":2`, `"sessions":0`, "runs.jsonl:1: 0 requests"},
+		{`"sessions":2`, `"sessions":0`, "runs.jsonl:1: the load must have 1 to 2097152 requests, but has 0"},
 		{`"tool_ms"`, `"tools"`, `runs.jsonl:1: json: unknown field "tools"`},
-		{`"output":2`, `"output":[3,2]`, "runs.jsonl:1: length [3,2]"},
-		{`[1,4]`, `[0,4]`, "runs.jsonl:2: stage [0 4]"},
-		{`"run":"stages"`, `"run":"agents"`, `runs.jsonl:2: run "agents"`},
+		{`"output":2`, `"output":[3,2]`, "runs.jsonl:1: a length must be"},
+		{`[1,4]`, `[0,4]`, "runs.jsonl:2: a stage must be"},
+		{`"run":"stages"`, `"run":"agents"`, `runs.jsonl:2: an earlier line already describes the run "agents"`},
 		{`"run":"stages"`, `"run":"other"`, `no run "stages", which line 3`},
 	} {
 		if _, err := readDescribed(t, strings.Replace(describedRuns, c[0], c[1], 1)); err == nil || !strings.Contains(err.Error(), c[2]) {

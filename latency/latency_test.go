@@ -230,7 +230,7 @@ func TestInvalidPricesAreRejected(t *testing.T) {
 		err = m.Decodes(&Pass{DecodeNew: 2, DecodeContext: 5}, make([]float64, 1))
 		if wantOK := c.ok || c.raw.decodeMs == 0; (err == nil) != wantOK {
 			t.Errorf("%+v: Decodes says %v", c.raw, err)
-		} else if err != nil && !strings.Contains(err.Error(), "raw (speedup 1), decode of forward pass") {
+		} else if err != nil && !strings.Contains(err.Error(), "raw (speedup 1) cannot time the decode of the forward pass") {
 			t.Errorf("%v does not name the model and the pass", err)
 		}
 	}
@@ -292,17 +292,17 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 		{func(*Settings) {}, ""},
 		{func(s *Settings) { s.Speedup, s.DecodeSpeedup = 0, 0 }, ""},
 		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &one }, ""},
-		{func(s *Settings) { s.Model = "cubic" }, `model: cubic: want one of fixed, polynomial`},
-		{func(s *Settings) { s.Speedup = -1 }, "speedup: -1: want " + wantSpeedup},
-		{func(s *Settings) { s.DecodeSpeedup = math.NaN() }, "decode_speedup: NaN: want " + wantSpeedup},
-		{func(s *Settings) { s.HostUs = bad }, "host_us: +Inf: want " + wantTime},
-		{func(s *Settings) { s.RequestUs = new(-1.0) }, "request_us: -1: want " + wantTime},
-		{func(s *Settings) { s.Speedup = 1e-320 }, "speedup: 1e-320: want " + wantSpeedup},
-		{func(s *Settings) { s.Speedup, s.DecodeSpeedup = 1e-5, 1e-5 }, "decode_speedup: 1e-05: want a product with speedup that is 0, or from 1e-06 to 1e+15"},
-		{func(s *Settings) { s.DecodeMs = &one }, "decode_ms: set: want nothing: model polynomial does not use it (latency.model: fixed)"},
-		{func(s *Settings) { s.Model, s.DecodeMs = "fixed", &one }, "prefill_ms: not set: want a price in ms: model fixed needs it"},
-		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &bad }, "decode_ms: +Inf: want " + wantTime},
-		{func(s *Settings) { s.Speedup, s.HostUs = -1, -2 }, "speedup: -1: want " + wantSpeedup + "\nhost_us: -2: want " + wantTime},
+		{func(s *Settings) { s.Model = "cubic" }, "model: unknown latency model \"cubic\".\n  Use fixed or polynomial.\n  To name a language model, use model_name instead."},
+		{func(s *Settings) { s.Speedup = -1 }, "speedup must be " + wantSpeedup + ", but is -1."},
+		{func(s *Settings) { s.DecodeSpeedup = math.NaN() }, "decode_speedup must be " + wantSpeedup + ", but is NaN."},
+		{func(s *Settings) { s.HostUs = bad }, "host_us must be " + wantTime + ", but is +Inf."},
+		{func(s *Settings) { s.RequestUs = new(-1.0) }, "request_us must be " + wantTime + ", but is -1."},
+		{func(s *Settings) { s.Speedup = 1e-320 }, "speedup must be " + wantSpeedup + ", but is 1e-320."},
+		{func(s *Settings) { s.Speedup, s.DecodeSpeedup = 1e-5, 1e-5 }, "the product of decode_speedup and speedup must be " + wantSpeedup + ", but is 1e-10."},
+		{func(s *Settings) { s.DecodeMs = &one }, "decode_ms does not apply to the latency model polynomial.\n  Remove the setting, or set model to fixed."},
+		{func(s *Settings) { s.Model, s.DecodeMs = "fixed", &one }, "the latency model fixed needs prefill_ms.\n  Add a time in ms, such as prefill_ms=10."},
+		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &bad }, "decode_ms must be " + wantTime + ", but is +Inf."},
+		{func(s *Settings) { s.Speedup, s.HostUs = -1, -2 }, "speedup must be " + wantSpeedup + ", but is -1.\nhost_us must be " + wantTime + ", but is -2."},
 	} {
 		s := Defaults()
 		c.change(&s)

@@ -88,7 +88,7 @@ func (s Settings) Validate() error {
 	p.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
 	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && p.Err() == nil {
 		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
-		p.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, product, wantSpeedup)))
+		p.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
 	}
 	p.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
 	p.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")

@@ -21,13 +21,13 @@ func withDetails(task *trace.Task, d trace.Details) *trace.Task {
 func TestACallMayPreferOnlyARankThatEveryPoolHas(t *testing.T) {
 	plan := Of(plain(t, 1, ranks(4)), plain(t, 1, ranks(2)))
 	expect.NoError(t, checkRanks(plan, &trace.Report{MaxDPRank: 1}))
-	expect.Says(t, "rank 2", checkRanks(plan, &trace.Report{MaxDPRank: 2}), "below engine.dp_size, 2")
+	expect.Says(t, "rank 2", checkRanks(plan, &trace.Report{MaxDPRank: 2}), "below the engine.dp_size of 2")
 }
 
 func TestSamplesAreLimitedToTenMillionLines(t *testing.T) {
 	expect.NoError(t, checkSamples(9_999_990, 10, 10)) // a million times, with that at 0
 	expect.NoError(t, checkSamples(1e12, 0, 10))
-	expect.Says(t, "one time more", checkSamples(1e7, 10, 10), "1e+07 lines*; 10 ms give")
+	expect.Says(t, "one time more", checkSamples(1e7, 10, 10), "1e+07 lines*sample_interval_ms=11 or more")
 }
 
 func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
@@ -71,7 +71,7 @@ func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 		return checkRoutable(plan, logOf(list...))
 	}
 	expect.Says(t, "all fit", refusal(19, 30), "")
-	expect.Says(t, "one", refusal(40, 5), "1 request fits no bucket:\n  line 2: 40 input*(the largest input_length_max is 39)\n"+plan.GlobalRouter.Mode)
+	expect.Says(t, "one", refusal(40, 5), "1 request fits no bucket:\n  line 2: 40 input*(the largest input_length_max is 39)\n  Cover*"+plan.GlobalRouter.Mode)
 	expect.Says(t, "five", refusal(20, 21, 22, 23, 29), "5 requests fit no bucket:\n  line 1: 29 input*line 3: 22 *29\n  and 2 more\n")
 }
 

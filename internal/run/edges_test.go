@@ -61,10 +61,10 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 
 func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
 	u := &unroutable{files: []string{"a"}, found: 1, first: []misfit{{"r7", 3, 25}}, gaps: []routing.Bucket{{Min: 20, Max: 29}}}
-	expect.Says(t, "one file", u, "a: 1 request fits no bucket:\n  line 3: 25 input")
-	expect.Same(t, "all listed", strings.Contains(u.Error(), "more"), false)
+	expect.Says(t, "one file", u.message(), "a: 1 request fits no bucket:\n  line 3: 25 input")
+	expect.Same(t, "all listed", strings.Contains(u.message().Error(), "more"), false)
 	u.files = []string{"a", "b"}
-	expect.Says(t, "two files", u, "a, b: 1 request*\n  request r7, line 3: 25 input")
+	expect.Says(t, "two files", u.message(), "a, b: 1 request*\n  request r7, line 3: 25 input")
 }
 
 func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {

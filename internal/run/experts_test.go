@@ -51,7 +51,7 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 		{named(t, mixtral, ids(false)), tenth, false, "", ""},
 		{named(t, mixtral, func(p *Pool) { p.Latency.Routing = "uniform" }), tenth, false, "", ""},
 		{plain(t, 1), tenth, false, "", ""},
-		{named(t, mixtral, stages(2)), tenth, false, "not counted with pipeline stages", ""},
+		{named(t, mixtral, stages(2)), tenth, false, "pipeline stages count no ids", ""},
 		{named(t, llama), tenth, false, "the recorded ids have", ""},
 		{named(t, llama, ids(true)), tenth, false, "", "the recorded ids have"},
 		{plain(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},

@@ -35,9 +35,9 @@ func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 		want  string
 	}{
 		{[]Pool{pool(2, 16)}, ""},
-		{[]Pool{pool(2, 17)}, fmt.Sprintf("a target below 17*would have %d data-parallel ranks", 17*perInstance)},
+		{[]Pool{pool(2, 17)}, fmt.Sprintf("the target of 17*gives the fleet %d data-parallel ranks", 17*perInstance)},
 		{[]Pool{pool(8, 1), pool(2, 8)}, ""},
-		{[]Pool{pool(8, 1), pool(2, 9)}, "a target below 9"},
+		{[]Pool{pool(8, 1), pool(2, 9)}, "the target of 9"},
 	} {
 		_, err := newFleet(Of(c.pools...), fleet.New)
 		expect.Says(t, i, err, c.want)

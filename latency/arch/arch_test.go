@@ -101,21 +101,21 @@ func TestParameterCountsMatchPublishedFigures(t *testing.T) {
 func TestConfigErrorsNameTheField(t *testing.T) {
 	good := `"model_type":"llama","num_hidden_layers":2,"hidden_size":64,"vocab_size":100,"num_attention_heads":4,"intermediate_size":128`
 	for _, c := range []struct{ text, want string }{
-		{`{}`, `c.json: model_type: "": want one of`},
-		{`{"model_type":"mamba2"}`, `c.json: model_type: "mamba2": want one of`},
-		{`{` + good + `,"attention_sinks":4}`, "c.json: attention_sinks: 4: want a supported field"},
-		{`{` + good + `,"num_key_value_heads":3}`, "heads 4 over key/value heads 3: want positive, consistent sizes"},
-		{`{` + good + `,"num_key_value_heads":2.5}`, "c.json: num_key_value_heads: 2.5: want a whole number"},
-		{`{` + good + `,"hidden_act":"relu"}`, "c.json: hidden_act: relu: want an activation with a gate"},
-		{`{` + good + `,"layer_types":["full_attention"]}`, "c.json: layer_types: 1 entries: want one for each of 2 layers"},
-		{`{` + good + `,"layer_types":["full_attention","mamba"]}`, `c.json: layer_types: "mamba": want full_attention`},
-		{`{` + good + `,"quantization_config":{"quant_method":"aqlm"}}`, `c.json: quantization_config.quant_method: "aqlm": want fp8`},
+		{`{}`, `c.json: unknown model_type ""`},
+		{`{"model_type":"mamba2"}`, `c.json: unknown model_type "mamba2"`},
+		{`{` + good + `,"attention_sinks":4}`, "c.json: attention_sinks is set to 4, but is not a supported field"},
+		{`{` + good + `,"num_key_value_heads":3}`, "positive and consistent, but it has heads 4 over key/value heads 3"},
+		{`{` + good + `,"num_key_value_heads":2.5}`, "c.json: num_key_value_heads must be a whole number, but is 2.5"},
+		{`{` + good + `,"hidden_act":"relu"}`, "c.json: hidden_act must be an activation with a gate"},
+		{`{` + good + `,"layer_types":["full_attention"]}`, "c.json: layer_types must have an entry for each of the 2 layers, but has 1"},
+		{`{` + good + `,"layer_types":["full_attention","mamba"]}`, `c.json: layer_types lists "mamba", which is neither full_attention`},
+		{`{` + good + `,"quantization_config":{"quant_method":"aqlm"}}`, `c.json: quantization_config.quant_method is "aqlm", which is not supported`},
 		{`{"model_type":"qwen3_moe","num_hidden_layers":2,"hidden_size":64,"vocab_size":9,"num_attention_heads":4,"num_experts":4,"num_experts_per_tok":2,"moe_intermediate_size":8,"mlp_only_layers":[0]}`,
-			"c.json: mlp_only_layers: [0]: want none"},
-		{`{"model_type":"llama","hidden_size":64,"vocab_size":100,"num_attention_heads":4,"intermediate_size":128}`, "c.json: num_hidden_layers: missing: want a whole number"},
-		{"{\n" + good + ",\n\"rope_theta\":many}", "c.json: line 3: want JSON: invalid character 'm'"},
-		{`{` + good + `} {}`, "c.json: want one JSON object without trailing data"},
-		{`[1]`, "c.json: json: cannot unmarshal array"},
+			"c.json: mlp_only_layers must be empty, but is [0]"},
+		{`{"model_type":"llama","hidden_size":64,"vocab_size":100,"num_attention_heads":4,"intermediate_size":128}`, "c.json: num_hidden_layers must be a whole number, but is missing"},
+		{"{\n" + good + ",\n\"rope_theta\":many}", "c.json: line 3 is not valid JSON (invalid character 'm'"},
+		{`{` + good + `} {}`, "c.json: the file has more text after its JSON object"},
+		{`[1]`, "c.json: a model's configuration cannot be a JSON array"},
 	} {
 		_, err := ReadConfig("c.json", "c", strings.NewReader(c.text))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -151,7 +151,7 @@ func TestModelsAreFoundByAliasAndOrganisation(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, m, err)
 		}
 	}
-	if _, err := Find("llama-9"); err == nil || !strings.Contains(err.Error(), `model "llama-9": want one of`) {
+	if _, err := Find("llama-9"); err == nil || !strings.Contains(err.Error(), `unknown model "llama-9". Did you mean llama-`) {
 		t.Error(err)
 	}
 	for _, m := range All() {
@@ -286,12 +286,12 @@ func TestParameterCountsMatchCheckpoints(t *testing.T) {
 
 func TestInvalidLayerPatternsAreRejected(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
-		{"deepseek_v41", "[1, 2]", "[1, 4]", "kv_source_layer_ids: 4: want layers from 0 to 3"},
-		{"deepseek_v41", "[1, 2]", "[]", "kv_source_layer_ids: no valid layers"},
-		{"inkling2_loop", `_end": 3`, `_end": 5`, "loop_config: 3 passes over layers 1 to 5"},
-		{"iquest_q1", `_block": 2`, `_block": 1`, "num_hybrid_layers_block: 1"},
-		{"longcat_flash", `"num_layers": 2`, `"num_layers": 1e9`, "num_layers: 1000000000"},
-		{"step5", `"topk": 8,`, "", "sparse_config: topk: missing"},
+		{"deepseek_v41", "[1, 2]", "[1, 4]", "kv_source_layer_ids must list layers from 0 to 3, but lists 4"},
+		{"deepseek_v41", "[1, 2]", "[]", "kv_source_layer_ids must list at least one valid layer"},
+		{"inkling2_loop", `_end": 3`, `_end": 5`, "loop_config must be 1 to 64 passes within 4 layers, but is 3 passes over layers 1 to 5"},
+		{"iquest_q1", `_block": 2`, `_block": 1`, "num_hybrid_layers_block must be a number of blocks that gives 4 layers in all, but is 1"},
+		{"longcat_flash", `"num_layers": 2`, `"num_layers": 1e9`, "num_layers must be a number from 1 to 2048, but is 1000000000"},
+		{"step5", `"topk": 8,`, "", "sparse_config: topk must be a whole number, but is missing"},
 		{"k2_horizon", `mova_num_experts": 6`, `mova_num_experts": 1`, "value experts 1"},
 	} {
 		_, err := invented(t, c.name, c.old, c.new)

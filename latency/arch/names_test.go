@@ -46,7 +46,7 @@ func TestARefusedModelGetsItsReason(t *testing.T) {
 		"qwq:32b":                 "such as qwq-32b,",
 		"Hermes-3-Llama-3.1-8B":   "llama-3.1-8b,",
 		"acme/Novel-9B":           "run: reprise catalog add acme/Novel-9B",
-		"/models/mt":              "this folder is missing",
+		"/models/mt":              "does not exist here",
 	} {
 		if _, err := Find(name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v: want %s", name, err, want)

@@ -1,9 +1,9 @@
 package capacity
 
 import (
+	"errors"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -107,8 +107,7 @@ func TestBlocksMatchRealServers(t *testing.T) {
 func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
 	_, err := Plan(deploy(t, "llama-3.1-70b", "", work.Sole()), gpu(t, "h100-sxm"), s)
-	if err == nil || !strings.Contains(err.Error(), "too much; it fits with tensor parallelism over 2 GPUs") &&
-		!strings.Contains(err.Error(), "too much; it fits with tensor parallelism over 4 GPUs") {
+	if short, ok := errors.AsType[*Shortage](err); !ok || (short.TP != 2 && short.TP != 4) {
 		t.Error(err)
 	}
 }
@@ -116,7 +115,7 @@ func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 func TestAShortageStatesTheGPUsMemoryAndAllGPUsOfItsAdvice(t *testing.T) {
 	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, gpu(t, "gb200")
 	b, err := Plan(deploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
-	if b.Usable != g.Memory || err == nil || !strings.Contains(err.Error(), "it fits on 4 GPUs in all, with tensor parallelism over 2 in each DP rank") {
+	if short, ok := errors.AsType[*Shortage](err); b.Usable != g.Memory || !ok || short.GPUs != 4 || short.TP != 2 {
 		t.Errorf("may use %g of %g: %v", b.Usable, g.Memory, err)
 	}
 }
@@ -175,7 +174,7 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 func TestTooManyStatesSuggestFewerSequences(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 1024}
 	_, err := Plan(deploy(t, "qwen3.6-35b-a3b", "", work.Sole()), gpu(t, "rtx-pro-6000"), s)
-	if err == nil || !strings.Contains(err.Error(), "it fits with the Mamba states of 256 requests at once (engine.max_num_seqs) instead of 1024") {
+	if short, ok := errors.AsType[*Shortage](err); !ok || short.MaxSeqs != 256 {
 		t.Error(err)
 	}
 }

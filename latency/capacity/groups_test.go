@@ -87,9 +87,10 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 func TestAModelThatDoesNotFitIsToldHowItWould(t *testing.T) {
 	d, h100 := deploy(t, "llama-3.1-8b", "", work.Sole()), gpu(t, "h100-sxm")
 	s := Settings{Utilization: 0.1, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1}
-	expect.Says(t, "utilization", tooLarge(d, h100, s, plan(d, h100, s)), "(weights 16.1)*0.9 instead of 0.1")
-	expect.Says(t, "stages", sharding(work.Layout{TP: 2, DP: 1, PP: 3}), "on 6 GPUs*over 2 in each stage")
-	expect.Says(t, "ranks", sharding(work.Layout{TP: 2, DP: 4, PP: 1}), "on 8 GPUs*each DP rank")
+	short := tooLarge(d, h100, s, plan(d, h100, s))
+	expect.Says(t, "one GPU", short, "does not fit on one h100-sxm*GB (16.1 for weights)")
+	expect.Says(t, "several GPUs", short.describe(6), "on 6 × h100-sxm*GB on each")
+	expect.Same(t, "utilization", short.Utilization, 0.9)
 	// Beside the runtime, 100 states of 16,384 bytes fit, and at most half of the memory may go to them.
 	small := &hardware.GPU{Memory: 1 + 100*16384}
 	expect.Same(t, "sequences", Sequences(hybrid(work.Sole()), small, Settings{Scheme: Reserved, Utilization: 1, ReserveBytes: 1, BlockSize: 16, MaxSeqs: 256}), 32)

@@ -80,17 +80,17 @@ func TestWrittenGPUsAreReadBack(t *testing.T) {
 func TestInvalidGPUsAreRejected(t *testing.T) {
 	head := "name,aliases,generation,bf16_tflops,hbm_gbps,memory_gib,memory_bytes,domain,source\n"
 	for _, c := range []struct{ text, want string }{
-		{head + "x,,hopper,many,1,1,1,8,s\n", `g.csv:2: bf16_tflops: "many": want a finite number`},
-		{head + "x,,hopper,100,0,80,8e10,8,s\n", "g.csv: GPU x: bf16_tflops 100, hbm_gbps 0"},
-		{head + ",,hopper,100,1000,80,8e10,8,s\n", "g.csv: GPU : name: empty"},
-		{head + "x,,hopper,100,1000,80,8e10,0,s\n", "g.csv: GPU x: domain 0: want at least 1"},
-		{"name\nx\n", "g.csv:2: generation: no such column: want it beside name"},
+		{head + "x,,hopper,many,1,1,1,8,s\n", `g.csv:2: bf16_tflops must be a finite number, but is "many"`},
+		{head + "x,,hopper,100,0,80,8e10,8,s\n", "g.csv: GPU x: hbm_gbps must be above 0, but is 0"},
+		{head + ",,hopper,100,1000,80,8e10,8,s\n", "g.csv: GPU : the column name is empty"},
+		{head + "x,,hopper,100,1000,80,8e10,0,s\n", "g.csv: GPU x: domain must be at least 1, but is 0"},
+		{"name\nx\n", "g.csv:2: the column generation is missing"},
 	} {
 		if _, err := ReadCSV("g.csv", []byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %s", err, c.want)
 		}
 	}
-	if _, err := Find("h900"); err == nil || !strings.Contains(err.Error(), `GPU "h900": want one of h100-`) {
+	if _, err := Find("h900"); err == nil || !strings.Contains(err.Error(), "unknown GPU \"h900\".\n  Use a known one, such as h100-") {
 		t.Error(err)
 	}
 }

@@ -51,9 +51,9 @@ func TestOtherGPUsAreRefusedWithTheirReason(t *testing.T) {
 	for want, names := range map[string]string{
 		"memory size and form": "RTX 4090 96GB|4090 21GB|4090 SXM|4060 Ti|4060 Ti 8GB|RTX 3080|H800 PCIe|A100 NVL|H100 96GB",
 		"rtx-2080-ti --csv":    "2080 Ti 22G",
-		"such as rtx-4090":     "4090D|RTX 4090 Laptop GPU|8x4090",
+		"mean rtx-4090":        "4090D|RTX 4090 Laptop GPU|8x4090",
 		"not covered":          "910B-64G|Ascend 910B3|AMD Strix Halo APU|Apple M3 Max|MI50|Arc A770",
-		"one of":               "|RTX 6000|RTX 4000|3060 Ti|V100S|H20 HBM3e|H100 80GB HBM2e|A100 40GB 80GB|A100-SXM4-40GB MIG 1g.5gb|MI300",
+		"unknown GPU":          "|RTX 6000|RTX 4000|3060 Ti|V100S|H20 HBM3e|H100 80GB HBM2e|A100 40GB 80GB|A100-SXM4-40GB MIG 1g.5gb|MI300",
 	} {
 		for name := range strings.SplitSeq(names, "|") {
 			if g, err := Find(name); err == nil || !strings.Contains(err.Error(), want) {

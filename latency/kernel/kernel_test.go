@@ -196,7 +196,7 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 	if l, err := own.Law(work.GEMM, gpu(t, "h100-sxm"), precision.BF16, ""); err != nil || l.Source != "mine" || l.Memory != 0.25 {
 		t.Errorf("%+v, %v", l, err)
 	}
-	if _, err := BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1))); err == nil || !strings.Contains(err.Error(), "own.csv:2: memory: 1.25: want a fraction") {
+	if _, err := BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1))); err == nil || !strings.Contains(err.Error(), "own.csv:2: memory must be a fraction from 0 to 1, but is 1.25") {
 		t.Error(err)
 	}
 }
@@ -243,7 +243,7 @@ func TestVariantsOfDecodesFallBackOnTheGeneralLaw(t *testing.T) {
 
 func TestANegativeConstantIsReportedInItsColumn(t *testing.T) {
 	const head = "class,gpu,format,family,source,compute,memory,launch_us,side\ngemm,*,*,,mine,1,1,"
-	for cells, want := range map[string]string{"-1,0": "k.csv:2: launch_us: -1", "1,-2": "k.csv:2: side: -2"} {
+	for cells, want := range map[string]string{"-1,0": "k.csv:2: launch_us must be a number of at least 0, but is -1", "1,-2": "k.csv:2: side must be a number of at least 0, but is -2"} {
 		if _, err := BuiltIn().Over("k.csv", []byte(head+cells)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}

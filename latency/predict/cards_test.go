@@ -98,11 +98,11 @@ func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
 
 func TestAFitIsRefusedWhereItsTimesWouldNotFollow(t *testing.T) {
 	for want, cards := range map[string][]*fit.Card{
-		"":                {{Weights: []float64{0.001}}, {Weights: []float64{1000}, Requests: &fit.RequestCard{}}},
-		"want one factor": {{Weights: []float64{0.0009}}, {Weights: []float64{1001}}, {Weights: []float64{1, 1}}},
-		"request_us":      {{Weights: []float64{1}, Requests: &fit.RequestCard{RequestUs: -1}}},
-		"prompt_token_us": {{Weights: []float64{1}, Requests: &fit.RequestCard{PromptTokenUs: 3e9}}},
-		"with 1 weights":  {{Base: baseSums, Weights: []float64{1}}, {Base: baseRoofline, Weights: []float64{1}}},
+		"":                   {{Weights: []float64{0.001}}, {Weights: []float64{1000}, Requests: &fit.RequestCard{}}},
+		"must be one factor": {{Weights: []float64{0.0009}}, {Weights: []float64{1001}}, {Weights: []float64{1, 1}}},
+		"request_us":         {{Weights: []float64{1}, Requests: &fit.RequestCard{RequestUs: -1}}},
+		"prompt_token_us":    {{Weights: []float64{1}, Requests: &fit.RequestCard{PromptTokenUs: 3e9}}},
+		"with 1 weights":     {{Base: baseSums, Weights: []float64{1}}, {Base: baseRoofline, Weights: []float64{1}}},
 	} {
 		for _, c := range cards {
 			c.Base = cmp.Or(c.Base, fit.BaseFactor)
@@ -112,8 +112,8 @@ func TestAFitIsRefusedWhereItsTimesWouldNotFollow(t *testing.T) {
 	}
 	s := withCard(t, &fit.Card{Base: baseSums, Weights: make([]float64, len(fit.SumParts))})
 	for want, change := range map[string]func(*latency.Settings){
-		"": func(*latency.Settings) {}, "a fit for llama-3.1-8b on h200": func(s *latency.Settings) { s.GPU = "h200-sxm" },
-		"unless its file is a correction": func(s *latency.Settings) { s.Engine = "vllm" },
+		"": func(*latency.Settings) {}, "this run has llama-3.1-8b on h200": func(s *latency.Settings) { s.GPU = "h200-sxm" },
+		"Only a fitted correction": func(s *latency.Settings) { s.Engine = "vllm" },
 	} {
 		other := s
 		change(&other)
@@ -160,7 +160,7 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 
 func TestJSONErrorsNameTheirLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.json")
-	for text, want := range map[string]string{" ": "an empty file", "[\n1,\nnull]": "line 3: null", "[\n\"a\"]": "line 2: the file: a JSON string", "[\n\n\n1 2]": "line 4: ", "[1]": ""} {
+	for text, want := range map[string]string{" ": "the file is empty", "[\n1,\nnull]": "line 3 has null", "[\n\"a\"]": "line 2: the file cannot be a JSON string", "[\n\n\n1 2]": "line 4 is not valid JSON", "[1]": ""} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 		expect.Says(t, text, readJSON(path, new([]int), "[1]"), want)
 	}
@@ -171,7 +171,7 @@ func TestAnAddedModelIsFoundByItsName(t *testing.T) {
 	t.Setenv("REPRISE_MODELS", path)
 	llama, err := Model("llama-3.1-8b")
 	expect.NoError(t, err)
-	for _, c := range [][2]string{{"ours", ""}, {"theirs", ""}, {"Ours", "does not have yet"}, {"llama-3.1-8b", "does not have yet"}} {
+	for _, c := range [][2]string{{"ours", ""}, {"theirs", ""}, {"Ours", "already has a model"}, {"llama-3.1-8b", "already has a model"}} {
 		m := *llama
 		m.Name = c[0]
 		expect.Says(t, c[0], AddModel(path, &m), c[1])

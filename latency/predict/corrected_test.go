@@ -99,7 +99,7 @@ func TestAFitOfTheRooflineHasAWeightForEachGroupThatItsVersionKnew(t *testing.T)
 	ones := func(n roofline.Group) *fit.Card {
 		return &fit.Card{Base: baseRoofline, Weights: slices.Repeat([]float64{1}, int(n))}
 	}
-	for n, want := range map[roofline.Group]string{roofline.Eager: "weights: want", roofline.Eager + 1: "", roofline.Groups: "", roofline.Groups + 1: "weights: want"} {
+	for n, want := range map[roofline.Group]string{roofline.Eager: "weights, but needs", roofline.Eager + 1: "", roofline.Groups: "", roofline.Groups + 1: "weights, but needs"} {
 		_, err := new(Loader).NewFor(withCard(t, ones(n)), oneGPU)
 		expect.Says(t, n, err, want)
 	}

@@ -54,7 +54,7 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 	}
 	expect.NoError(t, add("us/ours", "llama-3.1-8b"))
 	expect.Says(t, "the same again", add("us/ours", "llama-3.1-8b"), "")
-	expect.Says(t, "another shape", add("us/ours", "qwen3-8b"), "does not have yet")
+	expect.Says(t, "another shape", add("us/ours", "qwen3-8b"), "already has a model")
 	found := func(name string) string {
 		if m, err := Model(name); err == nil {
 			return m.Name

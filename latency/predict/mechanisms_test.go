@@ -41,7 +41,7 @@ func TestEachEngineHasItsAllToAll(t *testing.T) {
 		{"trtllm", "h200", 16, 16, "", "deepep", false},
 		{"trtllm", "b200", 8, 4, "", gather, false},
 		{"trtllm", "rtx-pro-6000", 8, 8, "", gather, false},
-		{"vllm-0.35", "b200", 16, 16, "nvlink_one_sided", "joins 8 GPUs, not 16", false},
+		{"vllm-0.35", "b200", 16, 16, "nvlink_one_sided", "over 16 GPUs, because the link of b200-sxm joins only 8", false},
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
 		s.ExpertGPUs, s.AllToAll = c.groups, c.key
@@ -144,7 +144,7 @@ func TestTablesOfAnotherDeploymentAreRefused(t *testing.T) {
 		{example, "rtx-4090", "qwen3-8b", "", 1, "measured with model_name llama-3.1-8b"},
 		{example, "h100", "llama-3.1-8b", "", 1, "measured with gpu rtx-4090"},
 		{bare, "rtx-4090", "llama-3.1-8b", "fp8", 1, "<nil>"},
-		{bare, "rtx-4090", "llama-3.1-8b", "", 2, "says the folder's name"},
+		{bare, "rtx-4090", "llama-3.1-8b", "", 2, "according to the folder's name"},
 	} {
 		s := onHardware(c.gpu, c.model)
 		s.Model, s.Path, s.Weights = "table", c.folder, c.weights

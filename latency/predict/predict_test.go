@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -71,7 +72,7 @@ func TestGPUsAndModelsLoadFromFiles(t *testing.T) {
 	gpu := write("mine.csv", "name,aliases,generation,bf16_tflops,hbm_gbps,memory_gib,memory_bytes,domain,source\nmine,,hopper,500,2000,40,43e9,8,me\n")
 	write("config.json", `{"model_type":"llama","num_hidden_layers":2,"hidden_size":256,"vocab_size":1000,"num_attention_heads":4,"intermediate_size":512}`)
 	odd := write("odd.csv", "name,generation,bf16_tflops,hbm_gbps,memory_bytes\nodd,hoper,500,2000,43e9\n")
-	if _, err := GPU(odd); err == nil || !strings.Contains(err.Error(), `generation: "hoper": want the generation whose kernels it runs: ampere, `) {
+	if _, err := GPU(odd); err == nil || !strings.Contains(err.Error(), `generation must be ampere, `) {
 		t.Error(err)
 	}
 	m, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, dir }), one)
@@ -114,7 +115,7 @@ func TestMemoryFollowsTheSettings(t *testing.T) {
 		t.Error(text)
 	}
 	_, err = Memory(settings(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), one, m)
-	if err == nil || !strings.Contains(err.Error(), "it fits with tensor parallelism over") {
+	if short, ok := errors.AsType[*capacity.Shortage](err); !ok || short.TP < 2 {
 		t.Error(err)
 	}
 }
@@ -157,8 +158,8 @@ func TestFormatsAreReadFromTheirFile(t *testing.T) {
 	write("config.json", `{"model_type":"llama","num_hidden_layers":2,"hidden_size":256,"vocab_size":1000,"num_attention_heads":4,"intermediate_size":512}`)
 	for text, want := range map[string]string{
 		`{"producer":{"name":"modelopt"},"quantization":{"quant_algo":"FP8","exclude_modules":["lm_head"]}}`: "fp8",
-		`{"quantization":{"quant_algo":"MIXED_PRECISION"}}`:                                                  `quant_algo: "MIXED_PRECISION": want FP8 or NVFP4`,
-		`{`: "hf_quant_config.json: unexpected EOF",
+		`{"quantization":{"quant_algo":"MIXED_PRECISION"}}`:                                                  `quant_algo must be FP8 or NVFP4, but is "MIXED_PRECISION"`,
+		`{`: "hf_quant_config.json: the file holds no complete JSON object",
 	} {
 		write("hf_quant_config.json", text)
 		m, err := Model(dir)

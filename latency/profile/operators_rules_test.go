@@ -53,7 +53,7 @@ func TestAChunkAfterCachedTokensHasItsOwnRows(t *testing.T) {
 	us, _, _ := p.kernel(&o)
 	expect.Near(t, "twice the heads of one sequence, halfway", us, 1500)
 	for text, want := range map[string]string{
-		header + "context_attention,1,1,0,1,1,1,bf16,1": "", header + "context_attention,0,1,0,1,1,1,bf16,1": "at least 1 of each",
+		header + "context_attention,1,1,0,1,1,1,bf16,1": "", header + "context_attention,0,1,0,1,1,1,bf16,1": "at least 1, like the heads and tokens",
 		"gemm_dtype,m,n,k,latency bf16,1,0,1,1": "at least 1", "gemm_dtype,m,n,k,latency": "only a header",
 	} {
 		_, err := operatorsOf(t, text)

@@ -127,9 +127,9 @@ func TestMeasuredPassesAreReproduced(t *testing.T) {
 
 func TestInvalidPassTablesAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
-		"decode_seqs,new_tokens,kv_read,time_ms\n1,5,0,3\n": "p.csv:2: new_tokens: 5: want exactly one of decode_seqs and new_tokens above 0",
-		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,0\n": "p.csv:2: time_ms: 0: want a time above 0",
-		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,1\n": "p.csv: 1 forward passes of decodes, 0 of prompts: want both",
+		"decode_seqs,new_tokens,kv_read,time_ms\n1,5,0,3\n": "p.csv:2: new_tokens must be above 0 if decode_seqs is 0, and 0 otherwise, but is 5.",
+		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,0\n": "p.csv:2: time_ms must be a time above 0, but is 0.",
+		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,1\n": "p.csv: the table needs both kinds of forward passes, but has 1 of decodes and 0 of prompts.",
 	} {
 		if _, err := ReadPasses("p.csv", strings.NewReader(text), PassOptions{}); err == nil || err.Error() != want {
 			t.Errorf("got  %v\nwant %s", err, want)
@@ -166,7 +166,7 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	write("attention.csv", "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,1,100,9\n0,0,64,8000,0.5\n")
 	d, g := deployment(t)
 	write("odd.csv", "layer,tokens,time_us\nqkv_prj,1,40\n")
-	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "odd.csv:2: layer: qkv_prj: want one of embedding, ") {
+	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "odd.csv:2: layer must be one of embedding, ") {
 		t.Error(err)
 	}
 	os.Remove(filepath.Join(dir, "odd.csv"))
@@ -192,7 +192,7 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 		t.Errorf("with Parquet: %+v, %v", more, err)
 	}
 	write("other.csv", "a,b\n1,2\n")
-	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "other.csv: columns a,b: want one of the kinds") {
+	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "other.csv: the columns a,b match no kind") {
 		t.Error(err)
 	}
 	if _, err := ReadOperators(t.TempDir(), d, g); err == nil || !strings.Contains(err.Error(), "no .csv files") {

@@ -157,7 +157,7 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 	if _, _, ok := write(sequences).Attention(&s); ok {
 		t.Error("prompts are priced without having been measured")
 	}
-	if _, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+"mla,1,1,0,1,1,1,bf16,1\n"), g); err == nil || !strings.Contains(err.Error(), `a.csv:2: op_name: mla: want context_attention or generation_attention`) {
+	if _, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+"mla,1,1,0,1,1,1,bf16,1\n"), g); err == nil || !strings.Contains(err.Error(), `a.csv:2: op_name must be context_attention or generation_attention, but is mla`) {
 		t.Error(err)
 	}
 }

@@ -114,7 +114,7 @@ func TestRecordedAndEstimatedRoutingAddUp(t *testing.T) {
 			}
 		})
 	}
-	for want, ranks := range map[string][][]int{"expert 3 is on none": {{0, 1}, {2}}, "expert 4: want 0 to 3": {{0, 1}, {2, 3, 4}}, "1 lists": {{0, 1, 2, 3}}} {
+	for want, ranks := range map[string][][]int{"expert 3 is on no rank": {{0, 1}, {2}}, "from 0 to 3, but is 4": {{0, 1}, {2, 3, 4}}, "expert_parallel_size, 2, but has 1": {{0, 1, 2, 3}}} {
 		if _, err := x.Place([]work.LayerPlacement{{Ranks: ranks}}, 2, shares); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %s", ranks, err, want)
 		}

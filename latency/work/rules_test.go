@@ -116,7 +116,7 @@ func TestALayoutCountsAndNamesItsGPUs(t *testing.T) {
 func TestSharesOfExpertsMustFitTheModel(t *testing.T) {
 	x := Mixture{Layers: 3, Experts: 3, TopK: 2}
 	for want, rows := range map[string][][]float64{
-		"": {{0, 1, 1}}, "2 layers": {{1}, {1}}, "[0][1]: -1": {{1, -1, 1}}, "2 experts": {{1, 1}}, "1 in use": {{0, 0, 1}},
+		"": {{0, 1, 1}}, "1 layer*but has 2": {{1}, {1}}, "[0][1] must*but is -1": {{1, -1, 1}}, "3 experts, but lists 2": {{1, 1}}, "above 0, but has 1": {{0, 0, 1}},
 	} {
 		_, err := x.phase("decode", rows, nil)
 		expect.Says(t, rows, err, want)

@@ -169,7 +169,7 @@ func TestAWrongInvocationStartsNothing(t *testing.T) {
 		t.Skip("no shell")
 	}
 	script := Write(fleetOf(t, pair+"engine.tensor_parallel_size=4"))
-	for argument, want := range map[string]string{"2": "[0..1|one|prefill|decode]", "1": "NODES: want the hosts of 2 nodes"} {
+	for argument, want := range map[string]string{"2": "[0..1|one|prefill|decode]", "1": "NODES must list the hosts of 2 nodes"} {
 		cmd := exec.Command(shell, "-c", string(script.Text), "launch.sh", argument)
 		cmd.Env = []string{"PATH=" + t.TempDir(), "NODES=127.0.0.1"} // No server can be found.
 		text, _ := cmd.CombinedOutput()

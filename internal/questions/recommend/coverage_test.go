@@ -30,7 +30,7 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 	}{
 		{sums, []string{"h100"}, "seed=1", "h100-sxm llama-3.1-8b true"},
 		{append(sums, "latency.gpu=h200"), nil, "seed=1", "h200 llama-3.1-8b true"},
-		{sums, []string{"h100", "h200"}, "seed=1", "measured on one GPU type"},
+		{sums, []string{"h100", "h200"}, "seed=1", "2 GPU types*measured on one"},
 		{sums, []string{"h100", "h200"}, "latency.path=a,b", "  false"},
 		{sums, nil, "engine.tensor_parallel_size=1,2", "do not depend on it"},
 		{factor, []string{"h100", "h200"}, "engine.tensor_parallel_size=1,2", "h100-sxm llama-3.1-8b false"},

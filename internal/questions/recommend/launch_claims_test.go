@@ -75,7 +75,7 @@ func TestWhatWouldNotStartIsNoMereComment(t *testing.T) {
 }
 
 func TestScriptsNameACheckpointThatAServerCanLoad(t *testing.T) {
-	const asks = "?want the Hugging Face id"
+	const asks = "?set it to the Hugging Face id"
 	for _, c := range []struct{ command, model, want string }{
 		{"", "qwen3-8b", "-Qwen/Qwen3-8B}"},
 		{"", "unsloth/Qwen3-8B", "-unsloth/Qwen3-8B}"},

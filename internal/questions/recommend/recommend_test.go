@@ -256,15 +256,15 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 	const slo, llama = "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"
 	trace := steady(t).trace
 	for want, a := range map[string]ask{
-		"--slo: not given":                    {trace: trace},
-		"want an SLO on ttft or e2e":          {trace: trace, set: []string{"sla.tpot_ms=50"}},
-		"want --rate or --concurrency":        {trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
+		"needs a model and an SLO":            {trace: trace},
+		"needs a limit on ttft or e2e":        {trace: trace, set: []string{"sla.tpot_ms=50"}},
+		"--rate 2 or --concurrency":           {trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
 		"the context of qwen3-32b is 40960":   {trace: requests(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }), set: []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"}},
 		"the search sets the numbers":         {trace: trace, set: []string{slo}, vary: []string{"cluster.num_instances=1,2"}},
-		"all candidates get the same work":    {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
+		"with the same traffic and SLO":       {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
 		"unknown key":                         {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
-		"--price: none for h200-sxm":          {trace: trace, set: []string{slo, llama}, vary: []string{"latency.gpu=h100-sxm,h200-sxm"}, prices: map[string]float64{"h100-sxm": 2}},
-		"want a length that divides":          {trace: trace, set: []string{slo}, change: func(q *Question) { q.Borders = []int{8} }},
+		"no price for h200-sxm":               {trace: trace, set: []string{slo, llama}, vary: []string{"latency.gpu=h100-sxm,h200-sxm"}, prices: map[string]float64{"h100-sxm": 2}},
+		"must divide the prompts":             {trace: trace, set: []string{slo}, change: func(q *Question) { q.Borders = []int{8} }},
 		"the times of fit.json do not depend": {trace: trace, set: []string{slo, "latency={model: fitted, path: fit.json}"}, vary: []string{tunable.TensorParallel + "=1,2"}},
 	} {
 		if _, err := a.prepare(t); err == nil || !strings.Contains(err.Error(), want) {

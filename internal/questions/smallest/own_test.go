@@ -33,13 +33,13 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 		owned                   int
 		layout, refused, reason string
 	}{
-		{command: llama + "-tp 1 --max-model-len 8192", gpu: "h100", owned: 4, layout: "TP2", refused: "TP1", reason: "too much"},
-		{command: llama + "-tp 2", gpu: "l40s", layout: "TP8", refused: "TP2", reason: "too much"},
+		{command: llama + "-tp 1 --max-model-len 8192", gpu: "h100", owned: 4, layout: "TP2", refused: "TP1", reason: "does not fit"},
+		{command: llama + "-tp 2", gpu: "l40s", layout: "TP8", refused: "TP2", reason: "does not fit"},
 		{command: llama + "-tp 2", gpu: "h100", owned: 4, layout: "TP4", refused: "TP2", reason: "131072 tokens"},
 		{command: llama + "-tp 3", gpu: "h100", owned: 4, layout: "TP4", refused: "TP3", reason: "heads"},
 		{command: llama + "-tp 8", gpu: "h100", owned: 4, layout: "TP4", refused: "TP8", reason: "takes 8 GPUs"},
 		{command: llama + "-tp 4 -dp 2", gpu: "h100", owned: 4, layout: "TP4", refused: "TP4 DP2", reason: "takes 8 GPUs"},
-		{command: llama + "-dp 4", gpu: "h100", owned: 4, layout: "TP4", refused: "DP4", reason: "too much"},
+		{command: llama + "-dp 4", gpu: "h100", owned: 4, layout: "TP4", refused: "DP4", reason: "does not fit"},
 		{command: "vllm serve qwen3.5-27b -tp 1 --max-model-len 8192", gpu: "h100", layout: "TP1", refused: "TP1", reason: "max_num_seqs"},
 		{command: llama + "-tp 2 --max-model-len auto", gpu: "h100", layout: "TP2"},
 		{command: llama + "-tp 8", gpu: "h100", layout: "TP8"},

@@ -20,16 +20,16 @@ func TestTheContextIsDividedOnlyAsTheEnginesAllow(t *testing.T) {
 		want string
 	}{
 		{"trtllm h200 deepseek-v3 8", alone, 1, ""},
-		{"trtllm h200 deepseek-v3 8", alone, 2, "want 1: only vLLM and SGLang"},
-		{"vllm h200 deepseek-v3 8", alone, 3, "1 or 2 or 4 or 8: the size must divide"},
+		{"trtllm h200 deepseek-v3 8", alone, 2, "only vLLM and SGLang*Use 1."},
+		{"vllm h200 deepseek-v3 8", alone, 3, "the size must divide*Use 1, 2, 4 or 8."},
 		{"vllm h200 deepseek-v3 8", prefill, 8, ""},
-		{"vllm h200 deepseek-v3 8", prefill, 4, "1 or 8: vLLM's NIXL"},
+		{"vllm h200 deepseek-v3 8", prefill, 4, "vLLM's NIXL*Use 1 or 8."},
 		{"sglang h200 deepseek-v3 8", prefill, 4, ""},
 		{"sglang h200 deepseek-v3 8", offloading, 4, ""},
 		{"vllm h200 gpt-oss-120b 8", alone, 2, "sliding windows"},
 		// Qwen3 235B has 4 KV heads, and Qwen2.5 7B has 4 with 7 query heads each.
 		{"vllm h200 qwen3-235b-a22b 8", offloading, 2, ""},
-		{"vllm h200 qwen3-235b-a22b 8", alone, 4, "1 or 2: *has 4 for 8 GPUs"},
+		{"vllm h200 qwen3-235b-a22b 8", alone, 4, "has 4 for 8 GPUs*Use 1 or 2."},
 		{"sglang h200 qwen3-235b-a22b 8", alone, 4, ""},
 		{"vllm h200 qwen3-235b-a22b 8", prefill, 2, "KV transfer supports"},
 		{"sglang h200 qwen3-235b-a22b 8", offloading, 2, "HiCache"},

@@ -104,7 +104,7 @@ func TestTheSizeOfACheckpointIsUsedOrRefused(t *testing.T) {
 	}{
 		{size: 12e9, says: "12.0 GB, so the layers take", want: 12e9},
 		{size: 12e9, textOnly: true, says: "12.0 GB", want: 12e9 - 2*12*32*1280*1280},
-		{size: 12, says: "latency.checkpoint_bytes*the bytes of all weight files"},
+		{size: 12, says: "latency.checkpoint_bytes*all weight files in bytes"},
 	} {
 		d, notes, err := resolved("vllm h100 qwen2-vl-7b-awq 1", func(s *server) {
 			s.latency.CheckpointBytes = c.size

@@ -58,11 +58,11 @@ func TestCostsCompareOnlyIfAllOrNoneHaveAPrice(t *testing.T) {
 		want   string
 	}{
 		{[]*run.Pool{poolOn("a", 1, 1, nil), poolOn("a", 2, 1, nil)}, false, ""},
-		{[]*run.Pool{poolOn("a", 1, 1, nil)}, true, "none for a:"},
-		{[]*run.Pool{poolOn("b", 1, 1, nil), poolOn("a", 1, 1, nil)}, false, "none for a and b:"},
-		{[]*run.Pool{poolOn("a", 1, 1, new(2.0)), poolOn("a", 1, 1, nil)}, false, "none for a:"},
+		{[]*run.Pool{poolOn("a", 1, 1, nil)}, true, "no price for a was"},
+		{[]*run.Pool{poolOn("b", 1, 1, nil), poolOn("a", 1, 1, nil)}, false, "no price for a and b was"},
+		{[]*run.Pool{poolOn("a", 1, 1, new(2.0)), poolOn("a", 1, 1, nil)}, false, "no price for a was"},
 		{[]*run.Pool{poolOn("a", 1, 1, new(2.0)), poolOn("b", 1, 1, new(3.0))}, true, ""},
-		{[]*run.Pool{poolOn("a", 1, 1, new(0.0))}, true, "want a price above 0"},
+		{[]*run.Pool{poolOn("a", 1, 1, new(0.0))}, true, "must be above 0, but is 0"},
 	} {
 		expect.Says(t, i, checkPrices([]*Shape{{pools: c.pools}}, c.priced), c.want)
 	}
@@ -79,7 +79,7 @@ func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
 		{[]error{invalid, failed}, nil, "invalid"},
 		{[]error{small, failed}, []error{failed}, "failed"},
 		{[]error{small}, []error{small}, ""},
-		{[]error{beyondContext("long"), small}, nil, "long"},
+		{[]error{errBeyondContext, small}, nil, errBeyondContext.Error()},
 		{[]error{small, &keys.Problem{Key: "arrival.rate", Text: "slow"}}, nil, "slow"},
 		{[]error{small, &keys.Problem{Key: "engine.dp_size"}}, nil, ""},
 	} {

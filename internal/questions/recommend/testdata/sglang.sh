@@ -19,7 +19,7 @@ PORT=${PORT:-30000}
 PORTS=${PORTS:-8100}
 METRICS_PORT=${METRICS_PORT:-29000}
 MODEL=${MODEL:-deepseek-ai/DeepSeek-V3}
-: "${API_KEY:?want the value of --api-key}"
+: "${API_KEY:?set it to the value of --api-key}"
 
 set -f
 pids=
@@ -33,7 +33,7 @@ nodes() {
 		NODES=$(printf %s "$NODES" | tr , ' ')
 	fi
 	if [ "$(set -- $NODES; echo $#)" != "$1" ]; then
-		echo "$0: NODES: want the hosts of $1 nodes, separated by spaces" >&2
+		echo "$0: NODES must list the hosts of $1 nodes, separated by spaces" >&2
 		exit 2
 	fi
 }

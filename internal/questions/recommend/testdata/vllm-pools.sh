@@ -33,7 +33,7 @@ nodes() {
 		NODES=$(printf %s "$NODES" | tr , ' ')
 	fi
 	if [ "$(set -- $NODES; echo $#)" != "$1" ]; then
-		echo "$0: NODES: want the hosts of $1 nodes, separated by spaces" >&2
+		echo "$0: NODES must list the hosts of $1 nodes, separated by spaces" >&2
 		exit 2
 	fi
 }

@@ -19,8 +19,8 @@ PORT=${PORT:-9000}
 PORTS=${PORTS:-8100}
 METRICS_PORT=${METRICS_PORT:-29000}
 MODEL=${MODEL:-Qwen/Qwen3-8B}
-: "${API_KEY:?want the value of --api-key}"
-: "${MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY:?want the value of secretAccessKey in --model-loader-extra-config}"
+: "${API_KEY:?set it to the value of --api-key}"
+: "${MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY:?set it to the value of secretAccessKey in --model-loader-extra-config}"
 
 set -f
 pids=
@@ -34,7 +34,7 @@ nodes() {
 		NODES=$(printf %s "$NODES" | tr , ' ')
 	fi
 	if [ "$(set -- $NODES; echo $#)" != "$1" ]; then
-		echo "$0: NODES: want the hosts of $1 nodes, separated by spaces" >&2
+		echo "$0: NODES must list the hosts of $1 nodes, separated by spaces" >&2
 		exit 2
 	fi
 }
