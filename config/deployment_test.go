@@ -146,8 +146,8 @@ func TestAQuantizationThatContradictsItsCheckpointIsNamed(t *testing.T) {
 
 func TestALayoutThatCannotShardBlamesItsOwnFlag(t *testing.T) {
 	for flags, want := range map[string]string{
-		"-tp 8":  "--tensor-parallel-size: qwen2.5-7b: 28 heads",
-		"-pp 32": "--pipeline-parallel-size: qwen2.5-7b: 28 layers",
+		"-tp 8":  "--tensor-parallel-size must divide the 28 attention heads of qwen2.5-7b",
+		"-pp 32": "--pipeline-parallel-size must be at most the 28 layers of qwen2.5-7b",
 	} {
 		_, err := config.Load(config.Sources{Traceless: true, ServerCommand: "vllm serve qwen2.5-7b " + flags, Set: []string{"latency.gpu=h100-sxm"}})
 		if !strings.Contains(fmt.Sprint(err), want) {

@@ -65,7 +65,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "engine.num_gpu_blocks=513 engine.max_model_len=32768", "", ""},
 		{chat, llama + "engine.num_gpu_blocks=513", "would_not_start", "the model's context, 131072"},
 		{chat, llama + "engine.num_gpu_blocks=99999", "would_not_start", "engine.num_gpu_blocks is 99999"},
-		{calls(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "weights 811"},
+		{calls(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "811.7 for weights"},
 		{chat, llama + "engine.backend=sglang engine.num_gpu_blocks=20000", "block_size", "20000 tokens"},
 
 		{chat, on("mi300x", "llama-3.1-8b") + pair, "unmeasured", "P/D disaggregation for dense models"},

@@ -1,12 +1,14 @@
 package config_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
 // Front-end time delays everything and changes nothing else.
@@ -72,8 +74,11 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 		}
 	}
 	_, err := config.Load(config.Sources{Trace: []string{rows(t, 1)}, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
-	if err == nil || !strings.Contains(err.Error(), "too much; it fits with tensor parallelism over") {
+	if err == nil || !strings.Contains(err.Error(), "latency.gpu: llama-3.1-405b does not fit on one h100-sxm: it needs") {
 		t.Errorf("a model that does not fit: %v", err)
+	}
+	if shortage, ok := errors.AsType[*capacity.Shortage](err); !ok || shortage.TP < 2 {
+		t.Errorf("%v: want the tensor-parallel size with which it fits", err)
 	}
 }
 
