@@ -76,6 +76,12 @@ var (
 	typedCodeOwners = regexp.MustCompile(`^\.\./(metrics|internal/results)/`)
 )
 
+// Go's tests report as "VALUE: want X". Only they, their helpers and the benchmarks may do so.
+var (
+	testTemplate      = regexp.MustCompile(`(^|\s)want(\s|$)`)
+	testTemplateUsers = regexp.MustCompile(`^\.\./(bench|internal/testkit)/`)
+)
+
 // writtenCodes returns the expressions of a node that may be the code of a finding which it writes.
 func writtenCodes(node ast.Node) []ast.Expr {
 	switch n := node.(type) {
@@ -106,6 +112,9 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 		isLookedFor := isLiteral && slices.Contains(typedCodes, literal(code)) && !slices.Contains(written, ast.Expr(code))
 		if isLookedFor && !typedCodeOwners.MatchString(name) {
 			fault = "the finding " + code.Value + " is looked for: want Summary.Strain or slo.Facts"
+		}
+		if isLiteral && testTemplate.MatchString(literal(code)) && !testTemplateUsers.MatchString(name) {
+			fault = `a message says "want": choose a kind of package usererr`
 		}
 		if fault != "" {
 			faults = append(faults, positions.Position(node.Pos()).String()+": "+fault)
@@ -153,6 +162,8 @@ func TestStyleRulesRefuseOnlyWhatTheyName(t *testing.T) {
 		`found.Add("load_not_reached", "")`:    0,
 		`f = Finding{Code: "would_not_start"}`: 0,
 		`ok = found.Has("rejected")`:           0,
+		`say("%d: want 1")`:                    1,
+		`say("the wanted rate")`:               0,
 		`say("--idle-cap")`:                    0,
 		`say("idle capacity")`:                 0,
 		"if err := read(); ok {}":              0,
