@@ -86,3 +86,9 @@ func TestTheReportClaimsNothingAboutWhatDidNotRun(t *testing.T) {
 	r.print(&text)
 	expect.Equal(t, "warns", strings.Contains(text.String(), "has not ended"), true)
 }
+
+func TestARefusalIsShownWithItsStatement(t *testing.T) {
+	const stderr = "reprise: reading a.csv\nreprise: --attain needs an SLO.\n  Add one."
+	expect.Equal(t, "a refusal", lastMessage(stderr), []string{"reprise: --attain needs an SLO.", "  Add one."})
+	expect.Equal(t, "no message", lastMessage(""), []string{""})
+}

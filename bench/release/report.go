@@ -48,8 +48,8 @@ func (r *report) add(c record, figures int) string {
 	title := c.Where + ": reprise " + strings.Join(c.Args, " ")
 	if c.Before.Status != c.After.Status {
 		change := strings.Replace(fmt.Sprintf("%d → %d", c.Before.Status, c.After.Status), fmt.Sprint(killed), "killed, as at the time limit", 1)
-		lastLine := c.After.Stderr[strings.LastIndex(c.After.Stderr, "\n")+1:]
-		r.statuses[change] = append(r.statuses[change], title+"\n      "+lastLine)
+		lines := append([]string{title}, lastMessage(c.After.Stderr)...)
+		r.statuses[change] = append(r.statuses[change], strings.Join(lines, "\n      "))
 	}
 	hasNoResult := c.After.Status == refused || c.After.Status == killed
 	if hasNoResult || len(c.Before.Documents) == 0 {
@@ -71,6 +71,16 @@ func (r *report) add(c record, figures int) string {
 		r.moves[group] = append(r.moves[group], strings.Join(lines, "\n      "))
 	}
 	return "by status, fields and figures"
+}
+
+// lastMessage returns the last line without indentation, and the indented remedies or bad rows below it.
+func lastMessage(stderr string) []string {
+	lines := strings.Split(stderr, "\n")
+	first := len(lines) - 1
+	for first > 0 && strings.HasPrefix(lines[first], " ") {
+		first--
+	}
+	return lines[first:]
 }
 
 // groupOf names a command and the first keys that moved, so that commands with one cause tend to stand together.

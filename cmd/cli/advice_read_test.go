@@ -22,12 +22,15 @@ var (
 	shellWord   = regexp.MustCompile(`(?:'[^']*'|\S)+`)
 	prose       = regexp.MustCompile(`^([a-z]+|[(\[].*)$`)
 	placeholder = regexp.MustCompile(`^[A-Z][A-Z0-9_/-]*(\.json)?$|…`)
+	// remedyStart matches an indented line that begins a sentence, and so does not continue a command.
+	remedyStart = regexp.MustCompile(`\n +((?:A|[A-Z][a-z]+)[ ,:])`)
 	// filled matches the placeholders for which the test has a value.
 	filled = regexp.MustCompile(`--target URL|--out (DIR|NEW)`)
 )
 
 // adviceOn returns the commands on a screen. isOperand tells a plain word that names a file from the sentence around it.
 func adviceOn(screen string, isOperand func(string) bool) (found []advised) {
+	screen = remedyStart.ReplaceAllString(screen, "\n$1")
 	for line := range strings.Lines(indented.ReplaceAllString(screen, " ")) {
 		for _, rest := range mention.Split(line, -1)[1:] {
 			if a := readAdvice(clause(rest), isOperand); a.line != "" {
@@ -108,6 +111,7 @@ func TestCommandsAreToldFromTheirSentences(t *testing.T) {
 		"reprise fit can measure its loss.":                     "reprise fit|only names a command or a flag",
 		"reprise explain RUN REQUEST shows a decision":          "reprise explain RUN REQUEST|has a placeholder",
 		"reprise simulate run with the same --policy":           "reprise simulate run|goes on in words",
+		"  Run: reprise catalog models\n  Or give a file.":      "reprise catalog models|",
 		"run: reprise catalog add acme/Tiny":                    "reprise catalog add acme/Tiny|needs another host",
 	} {
 		var got string

@@ -98,14 +98,14 @@ func TestOnlyCatalogAddContactsTheHub(t *testing.T) {
 	// A download stands above the built-in model of its name, and no repeated run changes from one to the other.
 	expectOfHub(t, "catalog add acme/Qwen3-8B", succeeded, "2 layers")
 	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/after", succeeded, "× acme/Qwen3-8B on")
-	expectOfHub(t, "simulate "+dir+"/before", refused, "want --model Qwen3-8B to repeat")
+	expectOfHub(t, "simulate "+dir+"/before", refused, "Add --model Qwen3-8B to repeat")
 	t.Setenv("REPRISE_MODELS", filepath.Join(dir, "none.csv"))
 	expectOfHub(t, "simulate "+dir+"/after", refused, "needs the config.json of acme/Qwen3-8B")
 }
 
 func TestAFailedDownloadChangesNothing(t *testing.T) {
 	startHub(t)
-	expectOfHub(t, "catalog add acme/gated", refused, "accept its terms")
+	expectOfHub(t, "catalog add acme/gated", refused, "Accept its terms")
 	expectOfHub(t, "catalog add acme/private", refused, "no such model")
 	expectOfHub(t, "catalog add acme/absent", refused, "does not exist")
 	expectOfHub(t, "catalog add acme/huge", refused, "more than 16 MiB")

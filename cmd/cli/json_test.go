@@ -174,7 +174,9 @@ func TestEachSettingThatAShortageNamesMakesTheModelFit(t *testing.T) {
 		line := "simulate " + evenLog(t, 1, 1, 8, 2) + "--gpu h100-sxm " + system
 		f, _, _ := askJSON[study.Failure](t, line, "")
 		short := f.Shortage
-		expect.Says(t, system, f.Message, fmt.Sprintf("%.1f GB too much", max(0.1, short.Excess/1e9)))
+		usableGB := (short.Needs - short.Excess) / 1e9
+		neededGB := usableGB + max(0.1, short.Excess/1e9)
+		expect.Says(t, system, f.Message, fmt.Sprintf("it needs %.1f GB*%.1f GB are usable", neededGB, usableGB))
 		expect.Same(t, system, len(short.Fits), want)
 		for _, fit := range short.Fits {
 			m := printedBy[metrics.Summary](t, fmt.Sprintf("%s --set %s=%s", line, fit.Key, fit.Value)).Deployments[0].Memory

@@ -88,7 +88,7 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	out := filepath.Join(dir, "t.jsonl")
 	cmd, address, _, ended := startRecorder(t, "--upstream", server, "--out", out)
 	ask(t, address, "one")
-	if output, _ := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out).CombinedOutput(); !bytes.Contains(output, []byte("is being written")) {
+	if output, _ := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out).CombinedOutput(); !bytes.Contains(output, []byte("another recorder is writing")) {
 		t.Errorf("a second recorder: %s", output)
 	}
 	signalled(cmd, syscall.SIGTERM, ended)
@@ -134,7 +134,7 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	wantExit(t, limited("-f 0", finish...), failed, `^reprise: write [^\n]*/t.jsonl: file too large\n$`)
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
-	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\n$`)
+	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
 }
 
 func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) {

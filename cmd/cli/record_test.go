@@ -141,7 +141,7 @@ func TestARecorderRefusesItselfAsUpstream(t *testing.T) {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		var stdout, output strings.Builder
 		code := run([]string{"record", "--upstream", "http://" + c.host + ":" + port, "--listen", c.listen + port, "--out", out}, nil, &stdout, &output)
-		if code != refused || !strings.Contains(output.String(), "this is where the recorder itself listens") {
+		if code != refused || !strings.Contains(output.String(), " is where the recorder itself listens") {
 			t.Errorf("%+v: %d %s", c, code, output.String())
 		}
 	}
@@ -159,7 +159,7 @@ func TestARecordingWithoutATraceNamesTheJournal(t *testing.T) {
 	}
 	<-ended
 	_ = cmd.Wait() // the exit code is checked below
-	want := "; what was recorded is in " + out + ".journal; reprise record finish " + out + ".journal --out FILE recovers the trace"
+	want := "Recover what was recorded: reprise record finish " + out + ".journal --out FILE\n"
 	if code := cmd.ProcessState.ExitCode(); code != failed || !strings.Contains(stderr.String(), want) {
 		t.Errorf("code %d, %s; want %d and %s", code, stderr, failed, want)
 	}

@@ -74,7 +74,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		const named = `1 of 3 repetitions is complete;.*finish.*repetition-2.*--resume`
 		wantExit(t, exec.Command("reprise", "report", out), succeeded, strings.ReplaceAll(named, " ", `\s+`))
 		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), succeeded, named)
-		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), refused, "unfinished replay; reprise replay finish")
+		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), refused, `unfinished replay\.\n  Run "reprise replay finish`)
 		wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, fmt.Sprint(" ", done, " completed, 1 unfinished"))
 		if info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile)); err != nil || info.Mode() != 0o600 {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
@@ -86,7 +86,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 
 func TestAReplayNamesTheLimitsOfItsClient(t *testing.T) {
 	args, out := replaying(t, nil)
-	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), refused, "want ulimit -n 84")
+	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), refused, "raise the limit first: ulimit -n 84")
 	wantExit(t, limited("-f 20", args...), failed, "TTFT.*reprise replay finish")
 	wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, `[1-9]\d* completed`)
 	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), failed, `\[invalid_run\].*the run is invalid: .* later than --max-lag`)
@@ -110,7 +110,7 @@ func TestAnOutageReplacesNoResult(t *testing.T) {
 		}
 	})
 	wantExit(t, exec.Command("reprise", args...), succeeded, "")
-	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--allow-unfaithful")...), failed, `run is unchanged, .*run.unfinished\n$`)
+	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--allow-unfaithful")...), failed, `run is unchanged, .*run.unfinished\.\n$`)
 	if !wholeRuns(out) {
 		t.Error("the earlier run is gone")
 	}

@@ -179,7 +179,7 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 				case killed && c.name == "report" && eachIsWhole(now, old, fresh): // its two files cannot be renamed at once
 				case !maps.Equal(now, old) || err == nil:
 					t.Errorf("%+v: %v: neither result is whole\n%s", h, err, &said)
-				case !killed && missing == nil && !regexp.MustCompile(`out is unchanged.* out.unfinished\n$`).Match(said.Bytes()):
+				case !killed && missing == nil && !regexp.MustCompile(`out is unchanged.*\n.* out.unfinished\.\n$`).Match(said.Bytes()):
 					t.Errorf("%+v: the last message does not name both results\n%s", h, &said)
 				}
 			}

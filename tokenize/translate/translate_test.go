@@ -124,7 +124,7 @@ func FuzzChat(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, _, err := tokenize.Normalize(chat.Messages, chat.Tools); err != nil && !strings.Contains(err.Error(), "want one") {
+		if _, _, err := tokenize.Normalize(chat.Messages, chat.Tools); err != nil && !strings.Contains(err.Error(), "has no function.name") {
 			t.Errorf("%s: %v", body, err)
 		}
 	})

@@ -84,7 +84,7 @@ func TestImagesAreTriedWhereAResultIsSilentOnThem(t *testing.T) {
 		set  []string
 		asks bool
 	}{{silent, set, true}, {silent, append(set, "trace.images=0"), false}, {file(t, "text.json", summary+`,"dataset_name":"random"}`), set, false}} {
-		if _, err := correct(t, c.path, c.set); err == nil || strings.Contains(err.Error(), "Images would explain") != c.asks {
+		if _, err := correct(t, c.path, c.set); err == nil || strings.Contains(err.Error(), "images would explain") != c.asks {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
