@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/keepalive"
 )
 
@@ -56,10 +57,11 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 	u, err := url.Parse(endpoint)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
-		return nil, errors.New("want the URL of a collector's OTLP/HTTP port, such as http://localhost:4318")
+		return nil, usererr.New("the address is not an HTTP or HTTPS URL").
+			Remedy("Give the URL of the collector's OTLP/HTTP port, such as http://localhost:4318")
 	}
 	if strings.HasSuffix(u.Host, ":") {
-		return nil, errors.New("want a port after the colon")
+		return nil, usererr.New("the address has no port after its colon").Remedy("Add the port, as in http://localhost:4318")
 	}
 	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
 	e := &Exporter{url: u.String(), header: http.Header{"Content-Type": {"application/x-protobuf"}},
@@ -68,7 +70,8 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 		name, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
 		value, err := url.PathUnescape(value)
 		if !ok || err != nil || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return nil, errors.New(HeadersVariable + ": want NAME=VALUE pairs with commas between them")
+			return nil, usererr.New("%s has an entry that is not a valid header", HeadersVariable).
+				Remedy("Write NAME=VALUE pairs with commas between them.")
 		}
 		e.header.Set(name, value)
 	}

@@ -2,7 +2,6 @@ package ui
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"net/url"
 	"regexp"
@@ -14,38 +13,39 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
-	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // settingName matches a key or a flag.
 var settingName = regexp.MustCompile(`--[a-z-]+|\b[a-z]+(\.\w+)+`)
 
-// inOwnWords returns a message of the program without its advice for the command line. Other mentions of a field's
+// inOwnWords returns a finding's text without its advice for the command line. Other mentions of a field's
 // key or flag become its label, unless the engines have that flag too.
 func (v values) inOwnWords(message string, a advice.Advice) string {
-	message = a.RemoveFrom(message)
-	return settingName.ReplaceAllStringFunc(advice.Among(message).RemoveFrom(message), func(name string) string {
+	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), func(name string) string {
 		for _, f := range append(v.fieldsOf(letters[0]), lineField) {
-			isOwnFlag := name == "--"+f.flag && f.column == "" && f.flag != tpField.flag && f.flag != modelField.flag
-			if f.sets(name) || isOwnFlag {
-				return "“" + f.label + "”"
+			if f.sets(name) || (f.hasFlag(name) && !f.isEngineFlag()) {
+				return f.quotedLabel()
 			}
 		}
 		return name
 	})
 }
 
-// withoutAdvice returns the refusal of an upload in the page's words.
-func (v values) withoutAdvice(r *refusal) error {
+// logErrorText returns the refusal of a log in the page's words.
+func (s *Server) logErrorText(form values, r *refusal) string {
 	message := r.Message
 	for _, p := range r.Problems {
-		message = v.inOwnWords(message, p.Advice)
 		if inputField.sets(p.Advice.Key) {
-			message += ". Enter your load and its mean lengths under “Traffic” instead."
+			message = strings.Replace(message, p.Advice.Text, "Enter your load and its mean lengths under “Traffic” instead.", 1)
 		}
 	}
-	return errors.New(message)
+	return withCapital(s.catalogue.errorWording(form, letters[0]).reword(message))
+}
+
+// refusedTrial shows why a trial of a setup did not run.
+func (q *question) refusedTrial(x, reason string) g.Node {
+	return problem(withCapital(q.catalogue.errorWording(q.values, x).rewordReason(reason)))
 }
 
 // follow returns the button that follows advice on a setup or leads to its field, or nil if there is no such field.
@@ -102,20 +102,8 @@ func (q *question) weighty(x string, found metrics.Findings) g.Node {
 // failure says why the command of a setup gave no result, and marks the fields at fault.
 func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 	for _, p := range r.Problems {
-		text := cmp.Or(p.Text, r.Message)
-		f, hasField := q.fieldAtFault(x, p)
-		switch {
-		case p.Advice.Text != "":
-		case p.Key == modelField.key && !q.takesModel(x):
-			text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
-			p.Advice.Key = p.Key
-		case hasField:
-			first, _, _ := strings.Cut(text, "\n") // further lines are help with flags
-			text = "“" + f.label + "”: " + first
-		default:
-			text = human.Join(": ", p.Key, text)
-		}
-		nodes = append(nodes, q.finding(x, "problem", metrics.Finding{Text: text, Advice: p.Advice}), g.If(hasField, faulty(f.name)))
+		p.Text = cmp.Or(p.Text, r.Message)
+		nodes = append(nodes, q.commandProblem(x, p))
 	}
 	if r.Size != nil {
 		nodes = append(nodes, paragraph(r.Size.Text+"."))
@@ -123,10 +111,43 @@ func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 	return append(nodes, g.If(r.Problems == nil, problem(r.Message)))
 }
 
+// commandProblem shows one problem of a setup's command, with the button that follows its advice.
+func (q *question) commandProblem(x string, p study.Problem) g.Node {
+	f, hasField := q.fieldAtFault(x, p)
+	if p.Advice.Text == "" && p.Key == modelField.key && !q.takesModel(x) {
+		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
+		p.Advice.Key = p.Key
+	}
+
+	button := q.follow(x, p.Advice)
+	if button != nil {
+		p.Text = strings.Replace(p.Text, p.Advice.Text, "", 1)
+	}
+
+	wording := q.catalogue.errorWording(q.values, x)
+	wording.keepsKeys = p.Key != "" && !hasField
+	if lineField.hasFlag(p.Flag) || p.Flag == deploymentFlag {
+		wording = wording.withoutEngineFlags()
+	}
+	text := wording.reword(p.Text)
+
+	// The setting at fault is named once.
+	subject := p.Key
+	if hasField {
+		subject = f.quotedLabel()
+	}
+	if p.Advice == (advice.Advice{}) && !strings.Contains(text, subject) {
+		text = subject + ": " + text
+	}
+	if subject == "" || !strings.HasPrefix(text, subject) {
+		text = withCapital(text)
+	}
+	return g.Group{h.P(h.Class("problem"), g.Text(text+" "), button), g.If(hasField, faulty(f.name))}
+}
+
 func (q *question) fieldAtFault(x string, p study.Problem) (f field, ok bool) {
 	for _, f := range slices.Concat([]field{lineField.of(x)}, q.fieldsOf(x)) {
-		isItsFlag := f.flag != "" && p.Flag == "--"+f.flag && f.column == ""
-		if f.sets(p.Key) || isItsFlag {
+		if f.sets(p.Key) || f.hasFlag(p.Flag) {
 			return f, true
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -61,9 +60,9 @@ func (u *setup) outcome(q *question) g.Node {
 		return u.wouldNotStart(q)
 	case u.refusesLoad():
 		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)),
-			problem(q.inOwnWords(p.Reason, advice.Advice{})), faulty(q.loadField().name)}
+			q.refusedTrial(u.letter, p.Reason), faulty(q.loadField().name)}
 	case !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), problem(q.inOwnWords(p.Reason, advice.Advice{}))}
+		return g.Group{verdict(bad, "Cannot run"), q.refusedTrial(u.letter, p.Reason)}
 	case q.isBatch() && p.Job != nil:
 		return u.batch(q, p)
 	}

@@ -186,6 +186,16 @@ func (f field) shown(value string) string {
 
 func (f field) sets(key string) bool { return key != "" && (f.key == key || f.otherKey == key) }
 
+// hasFlag reports whether a flag, with its dashes, gives this field alone.
+func (f field) hasFlag(flag string) bool {
+	return f.flag != "" && flag == "--"+f.flag && f.column == ""
+}
+
+// isEngineFlag reports whether the engines have the field's flag too.
+func (f field) isEngineFlag() bool { return f.flag == tpField.flag || f.flag == modelField.flag }
+
+func (f field) quotedLabel() string { return "“" + f.label + "”" }
+
 // isName reports whether the field takes a name of the catalogue.
 func (f field) isName() bool { return f.key == modelField.key || f.key == gpuField.key }
 

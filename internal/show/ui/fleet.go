@@ -234,7 +234,7 @@ func (o *outcome) setbacks() (nodes g.Group) {
 			nodes = append(nodes, paragraph("A search found "+w.search.found.Best.System+", but a simulation of that setup does not confirm that it can "+o.goal()+"."), o.weighty(w.search.letter, w.voids))
 		}
 		if w.refusal != nil {
-			nodes = append(nodes, problem(w.refusal.Message))
+			nodes = append(nodes, o.refusedTrial(w.search.letter, w.refusal.Message))
 		}
 	}
 	return nodes

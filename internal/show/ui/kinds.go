@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -103,7 +104,7 @@ func beginning(path string) ([]byte, error) {
 func (s *Server) identify(ctx context.Context, u *upload) (err error) {
 	text, _ := beginning(u.path) // the reader of logs says why a file has no text
 	if why := whyUnusable(text); why != "" {
-		return fmt.Errorf("%s is not used: %s", u.name, why)
+		return fmt.Errorf("%s is not used, because %s", u.name, why)
 	}
 	u.kind = describedKind(text)
 	switch u.kind {
@@ -161,7 +162,7 @@ func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) 
 		u.columns, u.unknown = unknownColumns(u.path)
 		u.untimed = slices.Contains(u.unknown, timeColumn)
 		if u.columns == nil {
-			return values{}.withoutAdvice(asRefusal(err))
+			return errors.New(s.logErrorText(values{}, asRefusal(err)))
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -118,6 +119,8 @@ func (v values) fieldOf(x, key string) (f field, ok bool) {
 // question is a form whose values have the right shape. It spells command lines, and the program judges them.
 type question struct {
 	values
+	catalogue *catalogue
+
 	model   string              // as the catalogue names it; "" if other inputs name all models
 	files   map[string][]upload // by their slots
 	engines map[string]string   // by the letters of the setups that have a token budget
@@ -128,9 +131,9 @@ type question struct {
 
 // read checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
 func (s *Server) read(ctx context.Context, v values) (*question, *refusal) {
-	q := &question{values: maps.Clone(v), files: map[string][]upload{}, engines: map[string]string{}}
+	q := &question{values: maps.Clone(v), catalogue: &s.catalogue, files: map[string][]upload{}, engines: map[string]string{}}
 	q.set(axisField, v.axis())
-	for _, step := range []func(*question) *refusal{s.readFiles, s.readFields, (*question).checkTraffic, s.readModel} {
+	for _, step := range []func(*question) *refusal{s.readFiles, s.readFields, (*question).checkTraffic, (*question).checkLoadAndSLO, s.readModel} {
 		if r := step(q); r != nil {
 			return nil, r
 		}
@@ -261,6 +264,22 @@ func (q *question) checkTraffic() *refusal {
 		return refuse(ttftField.name, "Give a time for the first token, for each further token, or for both.")
 	case q.systemShare() > 0 && q.systemShare()+toNumber(q.get(cachedField)) >= 100:
 		return refuse(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
+	}
+	return nil
+}
+
+// checkLoadAndSLO checks the fields that become only a part of a flag's value, which the program's error would quote whole.
+func (q *question) checkLoadAndSLO() *refusal {
+	load := q.loadField()
+	for _, f := range []field{load, ttftField, tpotField, deadlineField} {
+		if q.get(f) != "" && toNumber(q.get(f)) == 0 {
+			return refuse(f.name, "%s must be above 0.", f.quotedLabel())
+		}
+	}
+
+	isCount := q.axis() == byUsers || q.axis() == byConcurrency
+	if isCount && q.load() != math.Trunc(q.load()) {
+		return refuse(load.name, "%s must be a whole number of %s, but is %s.", load.quotedLabel(), q.unit(), q.get(load))
 	}
 	return nil
 }

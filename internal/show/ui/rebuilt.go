@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -72,9 +71,9 @@ func (s *Server) rebuild(ctx context.Context, q *question) *refusal {
 	}
 	r := asRefusal(err)
 	if r.needsMatch() {
-		return ask(matchField.name, "%s.", q.inOwnWords(r.Message, advice.Advice{}))
+		return ask(matchField.name, "%s", s.logErrorText(q.values, r))
 	}
-	return refuse("", "%v", q.withoutAdvice(r))
+	return refuse("", "%s", s.logErrorText(q.values, r))
 }
 
 func (s *Server) keepTraffic(ctx context.Context, c command) (rebuiltTraffic, error) {

@@ -20,7 +20,7 @@ func severalModels(ctx context.Context, args []string, stdin io.Reader, stdout, 
 	case slices.Contains(args, "--gpu=l4"):
 		reply = `{"schema":"reprise.error"}`
 	case !slices.Contains(args, "--match=job=a"):
-		reply = `{"schema":"reprise.error","message":"want one as --match","problems":[{"advice":{"key":"trace.match"}}]}`
+		reply = `{"schema":"reprise.error","message":"there are two services.\n  Choose one with --match.","problems":[{"advice":{"key":"trace.match"}}]}`
 	default:
 		dir := strings.TrimPrefix(args[len(args)-2], "--out=")
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -34,7 +34,7 @@ func severalModels(ctx context.Context, args []string, stdin io.Reader, stdout, 
 func TestAnAnswerWithSeveralModelsAsksForLabels(t *testing.T) {
 	s := open(t, severalModels)
 	got := s.post("/answer", s.dropped("", "answer")...)
-	wantIn(t, got["headline"], "want one as “Labels”", `data-faulty="match"`)
+	wantIn(t, got["headline"], "Choose one with “Labels”.", `data-faulty="match"`)
 	wantIn(t, got["file-log"], "labelled")
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 //go:embed assets
@@ -33,6 +35,7 @@ type Options struct {
 	Program string   // the path of reprise
 	Port    int      // on 127.0.0.1; 0 takes a free one
 	Runs    []string // what the page links the reports of
+	Flags   []string // of the commands that the page runs, with their dashes; a remedy may name other programs' flags too
 	Run     Runner   // takes the place of Program, if not nil
 }
 
@@ -54,9 +57,13 @@ type Server struct {
 
 // Listen opens the port and reads the catalogue. The caller must call [Server.Close].
 func Listen(ctx context.Context, o Options) (*Server, error) {
+	if o.Port < 0 || o.Port > math.MaxUint16 {
+		return nil, usererr.Invalid("--port", o.Port, "from 1 to 65,535, or 0 for any free port")
+	}
+
 	listener, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", o.Port))
 	if err != nil {
-		return nil, fmt.Errorf("--port: %d: want a free port, or 0 for any: %w", o.Port, err)
+		return nil, usererr.Of(err).OfFlag("--port").Remedy("To take any free port, use --port 0.")
 	}
 	s := &Server{
 		listener: listener,
@@ -82,6 +89,7 @@ func (s *Server) prepare(ctx context.Context, o Options) (err error) {
 		o.Run = child(o.Program, s.dir)
 	}
 	s.program = newProgram(o.Run)
+	s.catalogue.programFlags = o.Flags
 	for _, path := range o.Runs {
 		if err := s.addRun(ctx, path); err != nil {
 			return err

@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"crypto/rand"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 var keyForm = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
@@ -21,16 +21,22 @@ var keyForm = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
 // readSettings returns the keys that a configuration sets. The program judges them.
 func readSettings(name string, text []byte) (study.Object, error) {
 	if len(text) > maxFormBytes {
-		return nil, fmt.Errorf("%s: want a configuration of at most %d KiB", name, maxFormBytes>>10)
+		return nil, usererr.New("%s is larger than the %d KiB that a configuration may have here", name, maxFormBytes>>10).
+			Remedy("Shorten it, or use the command line.")
 	}
 	var sections map[string]any
 	if err := yaml.Unmarshal(text, &sections); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, usererr.New("%s is not valid YAML (%s)", name, strings.TrimPrefix(err.Error(), "yaml: ")).
+			Remedy("Check the indentation and the keys near that line.")
 	}
 	settings := leaves("", sections)
 	for _, m := range settings {
-		if !keyForm.MatchString(m.Key) || m.Value == nil {
-			return nil, fmt.Errorf("%s: %q: want a key of the configuration with its value", name, m.Key)
+		if !keyForm.MatchString(m.Key) {
+			return nil, usererr.New("%q is not a key of the configuration", m.Key).At(name).Remedy("Correct or remove it.")
+		}
+		if m.Value == nil {
+			return nil, usererr.New("the page cannot pass on the value of %s", m.Key).At(name).
+				Remedy("Write a finite number, text or a list, or remove the key.")
 		}
 	}
 	return settings, nil
