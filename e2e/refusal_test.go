@@ -93,7 +93,7 @@ func TestRoutesThatDoNotFitAreRefused(t *testing.T) {
 	}
 	for _, c := range []refusal{
 		{"positions", generate, native(c, "unfit-short"), "this call computes"},
-		{"layers", generate, native(c, "unfit-layers"), "5 layers of top 4, the model has 4 of top 4"},
+		{"layers", generate, native(c, "unfit-layers"), "5 layers of top 4, but the model has 4 of top 4"},
 		{"top-k", generate, native(c, "unfit-top-k"), "of top 3"},
 		{"expert", generate, native(c, "unfit-past"), "outside -1..15"},
 		{"no file", generate, native(c, "unfit-missing"), "no route table"},

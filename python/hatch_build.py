@@ -29,7 +29,7 @@ def target() -> str:
     host = platform.system().lower() + "/" + {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
     chosen = os.environ.get("REPRISE_TARGET") or host
     if chosen not in TAGS:
-        raise SystemExit(f"Reprise has no wheel for {chosen}: want one of {', '.join(TAGS)}.")
+        raise SystemExit(f"Reprise has no wheel for {chosen}.\n  Choose one of {', '.join(TAGS)}.")
     return chosen
 
 
@@ -50,12 +50,12 @@ class Go:
         self.command = os.environ.get("GO") or "go"
         self.needed = "Go " + re.findall(r"(?m)^go (\d+\.\d+)", (root / "go.mod").read_text())[0]
         if not shutil.which(self.command):
-            raise SystemExit(f"Building Reprise needs {self.needed} or newer on the PATH: install it from https://go.dev/dl/, or install a built wheel.")
+            raise SystemExit(f"Building Reprise needs {self.needed} or newer on the PATH.\n  Install it from https://go.dev/dl/, or install a built wheel.")
 
     def __call__(self, *arguments: str) -> str:
         done = subprocess.run([self.command, *arguments], cwd=self.root, env=self.env, stdout=subprocess.PIPE, text=True, check=False)
         if done.returncode:
-            raise SystemExit(f"go {arguments[0]} failed as shown above; building Reprise needs {self.needed} or newer and its modules.")
+            raise SystemExit(f"go {arguments[0]} failed as shown above.\n  Check that you have {self.needed} or newer, and that it can download modules.")
         return done.stdout
 
     def licences(self) -> str:

@@ -45,7 +45,7 @@ def decode_choices(routes: Path, request: str, prompt_tokens: int) -> list[set[i
     deadline = time.monotonic() + 60
     while not (found := list(routes.glob(f"*{request}-*.npy"))):  # the server writes it after its answer
         if time.monotonic() > deadline:
-            sys.exit(f"{routes}: no route table of {request}: want a server with REPRISE_RECORD_ROUTES=all")
+            sys.exit(f"{routes} has no route table of {request}.\n  Start the server with REPRISE_RECORD_ROUTES=all.")
         time.sleep(0.05)
     text, _, data = found[0].read_bytes()[10:].partition(b"\n")  # numpy's format, version 1
     found[0].unlink()
@@ -74,7 +74,7 @@ def experiment(server: str, routes: Path, conversations: int, runs: int, out: Pa
     with recorder(server, recording, "--routes-dir", str(routes)) as url, ThreadPoolExecutor(conversations) as users:
         list(users.map(lambda question: converse(url, model, question), QUESTIONS[:conversations]))
     if all(call["cached_tokens"] < 0 for call in calls_of(recording)):
-        sys.exit(f"{server} reports no cached tokens: want it started with --enable-prompt-tokens-details")
+        sys.exit(f"{server} reports no cached tokens.\n  Start it with --enable-prompt-tokens-details.")
     reprise("trace", "redact", recording, "--salt", "repeatable", "--out", out / "random.jsonl")
     ways: dict[str, list[object]] = {
         "random prompts": [out / "random.jsonl", "--tokens", "length"],
@@ -99,7 +99,7 @@ def main() -> None:
     parser.add_argument("--conversations", type=int, default=8, choices=range(1, len(QUESTIONS) + 1), metavar="N", help="batch size (default 8)")
     args = parser.parse_args()
     if args.n < 1:
-        parser.error(f"-n: {args.n}: want at least 1")
+        parser.error(f"-n must be at least 1, but is {args.n}.")
     with tempfile.TemporaryDirectory() as scratch:
         try:
             experiment(args.server.rstrip("/").removesuffix("/v1"), args.routes, args.conversations, args.n, Path(scratch))

@@ -108,7 +108,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, help="a new folder that keeps the runs")
     args = parser.parse_args()
     if args.n < 2:
-        parser.error(f"-n: {args.n}: want at least 2")
+        parser.error(f"-n must be at least 2, but is {args.n}.")
     with tempfile.TemporaryDirectory() as scratch:
         out = args.out or Path(scratch, "runs")
         try:

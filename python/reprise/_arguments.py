@@ -40,7 +40,10 @@ def _plain(value: Any) -> Any:
     if hasattr(value, "tolist"):
         return value.tolist()
     if not _is_list(value):
-        raise TypeError(f"got {_named(value)} as the value of a key: want text, a path, a number, a list or a dictionary, as in {_EXAMPLES['set']}")
+        raise TypeError(
+            f"the value of a key must be text, a path, a number, a list or a dictionary, but is {_named(value)}.\n"
+            f"  Write it as in {_EXAMPLES['set']}."
+        )
     return list(value)
 
 
@@ -87,14 +90,14 @@ class _Flag:
         self.kind, self.form = get_args(declared.__annotations__.get(name)) or (None, "VALUE")
 
     def refuse(self, value: object) -> TypeError:
-        want = "one text, path or number"
+        valid_kinds = "one text, path or number"
         example = _EXAMPLES.get(self.name, f"{self.name}={self.form}")
         if self.kind == Switch:
-            want = "True or False"
+            valid_kinds = "True or False"
             example = f"{self.name}=True"
         elif self.kind != Scalar:
-            want = "text, a path or a number, or a list or a dictionary of them"
-        return TypeError(f"{self.name}: got {_named(value)}: want {want}, as in {example}")
+            valid_kinds = "text, a path or a number, or a list or a dictionary of them"
+        return TypeError(f"{self.name} must be {valid_kinds}, but is {_named(value)}.\n  Write it as in {example}.")
 
     def text(self, value: object) -> str:
         if isinstance(value, os.PathLike):
@@ -137,8 +140,8 @@ def flags(options: Mapping[str, object], declared: type) -> list[str | Document]
     return [argument for name, option in options.items() for argument in _Flag(name, declared).arguments(option)]
 
 
-def path_argument(path: object, want: str = 'a result or the path of its folder, such as "runs/base"') -> str:
+def path_argument(path: object, valid_kinds: str = 'a result or the path of its folder, such as "runs/base"') -> str:
     if not isinstance(path, str | os.PathLike):
-        raise TypeError(f"got {_named(path)}: want {want}")
+        raise TypeError(f"{_named(path)} cannot be used here.\n  Pass {valid_kinds}.")
     text = os.fsdecode(path)
     return "./" + text if text.startswith("-") else text

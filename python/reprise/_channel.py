@@ -9,8 +9,9 @@ from typing import Any
 
 def _refuse_breakpoint(*args: Any, **options: Any) -> None:
     raise RuntimeError(
-        "breakpoint() has no terminal in a policy: print the values, call the function yourself with records such as Instance(id=0, waiting=2), "
-        "or name a remote debugger in PYTHONBREAKPOINT and raise --policy-timeout"
+        "breakpoint() has no terminal in a policy.\n"
+        "  Print the values, or call the function yourself with records such as Instance(id=0, waiting=2).\n"
+        "  Or name a remote debugger in PYTHONBREAKPOINT, and raise --policy-timeout."
     )
 
 

@@ -56,7 +56,10 @@ def executable() -> Path:
     if named := os.environ.get("REPRISE_PROGRAM"):
         found = shutil.which(os.path.expanduser(named))
         if found is None:
-            raise FileNotFoundError(f"REPRISE_PROGRAM: {named}: want the path of the program reprise, or its name on PATH")
+            raise FileNotFoundError(
+                f"REPRISE_PROGRAM is {named}, which is not a program that can be run.\n"
+                "  Set it to the path of reprise, or to its name on PATH."
+            )
         return Path(found).absolute()
 
     from importlib.metadata import PackageNotFoundError, distribution  # slow to import, and policies do not need it
@@ -64,14 +67,14 @@ def executable() -> Path:
     try:
         installed = distribution("reprise-sim")
     except PackageNotFoundError:
-        raise FileNotFoundError("this package was not installed with its program: install the wheel, or set REPRISE_PROGRAM to the path of reprise") from None
+        raise FileNotFoundError("this package was not installed with its program.\n  Install the wheel, or set REPRISE_PROGRAM to the path of reprise.") from None
     for file in installed.files or []:
         if file.parts[-2:] == ("bin", "reprise"):
             # pip install --target moves bin into the target, but records the path from before.
             for path in (Path(str(file.locate())), Path(str(installed.locate_file("bin/reprise")))):
                 if path.is_file():
                     return path.resolve()
-    raise FileNotFoundError("the program reprise is missing from this installation: install the package again")
+    raise FileNotFoundError("the program reprise is missing from this installation.\n  Install the package again.")
 
 
 def _listen(lines: Iterable[str], shown: Shown) -> tuple[Iterable[str], list[str]]:

@@ -50,15 +50,17 @@ def _answer(field: str, result: Any) -> dict[str, Any]:
     if isinstance(chosen, (Instance, Bucket)):
         chosen = chosen.id
     elif not hasattr(chosen, "__index__"):
-        raise TypeError(f"the router returned {chosen!r}: want one of the candidates, its id or a Choice")
+        raise TypeError(f"the router must return one of the candidates, its id or a Choice, but returned {chosen!r}.")
     answer: dict[str, Any] = {field: operator.index(chosen), "reason": choice.reason}
     if choice.scores is not None:
         answer["scores"] = [float(s) if s is not None and math.isfinite(s) else None for s in choice.scores]
     if choice.delay_ms:
         answer["delay_ms"] = float(choice.delay_ms)
     if choice.priority is not None:
-        if field != "instance" or not hasattr(choice.priority, "__index__"):
-            raise TypeError(f"the router gave the priority {choice.priority!r}: want a whole number, and none from a bucket router")
+        if field != "instance":
+            raise TypeError(f"a bucket router cannot set a priority, but gave {choice.priority!r}.\n  Remove priority from its Choice.")
+        if not hasattr(choice.priority, "__index__"):
+            raise TypeError(f"the router's priority must be a whole number, but is {choice.priority!r}.")
         answer["priority"] = operator.index(choice.priority)
     return answer
 
@@ -87,7 +89,7 @@ class _Router:
         if not isinstance(result, Hold):
             return _answer("instance", result)
         if "release" not in self.functions:
-            raise TypeError("the router returned Hold(): want serve(..., release=FUNCTION) as well")
+            raise TypeError("the router returned Hold(), but no function releases held requests.\n  Add one with serve(..., release=FUNCTION).")
         self.held[request.pool][request.row] = request
         return {"hold": True}
 
@@ -101,9 +103,9 @@ class _Router:
                 wake_ms = min(wake_ms, float(step.at_ms))
                 continue
             if not isinstance(step, Release):
-                raise TypeError(f"release gave {step!r}: want a Release or a Wake")
+                raise TypeError(f"release must yield a Release or a Wake, but gave {step!r}.")
             if held.pop(step.request.row, None) is None:
-                raise ValueError(f"release gave {step.request.id}: want a request that is held in this pool, and each only once")
+                raise ValueError(f"release gave {step.request.id}, which is not held in this pool.\n  Release only the requests of queue.held, each once.")
             released.append({"row": step.request.row, **_answer("instance", step.to)})
             if target := instances.get(released[-1]["instance"]):
                 target.waiting += 1
@@ -122,7 +124,7 @@ def _scale(decide: Callable[..., Any], message: Any) -> dict[str, Any]:
     result = decide(Pool(**pool), Window(**window))
     target = result if isinstance(result, Target) else Target(result)
     if not hasattr(target.instances, "__index__"):
-        raise TypeError(f"the scaler returned {target.instances!r}: want a whole number of instances or a Target")
+        raise TypeError(f"the scaler must return a whole number of instances, alone or in a Target, but returned {target.instances!r}.")
     return {"target": operator.index(target.instances), "reason": target.reason}
 
 
@@ -148,9 +150,12 @@ def serve(
     if sys.stdin.isatty():
         sys.exit(f"This is a policy for Reprise. Run it with: reprise simulate TRACE --policy 'python3 {sys.argv[0]}'")
     if type(sys.stdout).__module__.startswith("ipykernel"):
-        raise RuntimeError('a policy is a program of its own: begin this cell with %%writefile my_policy.py, and pass policy=f"{sys.executable} my_policy.py"')
+        raise RuntimeError(
+            "a policy is a program of its own, and cannot run in a notebook.\n"
+            '  Begin this cell with %%writefile my_policy.py, and pass policy=f"{sys.executable} my_policy.py".'
+        )
     if router is None and (observer or release):
-        raise TypeError("observer and release belong to a router: want serve(router=...) as well")
+        raise TypeError("observer and release need a router.\n  Add one with serve(router=FUNCTION, ...).")
     roles = {"router": router, "bucket_router": bucket_router, "scaler": scaler}
     functions = {name: f for name, f in {**roles, "observer": observer, "release": release}.items() if f is not None}
     keys = {name: _defaults(f, 1 if name == "observer" else 2) for name, f in functions.items()}
@@ -160,7 +165,7 @@ def serve(
     for own in keys.values():
         for name, default in own.items():
             if repr(defaults.setdefault(name, default)) != repr(default):
-                raise TypeError(f"the key {name} has the defaults {defaults[name]!r} and {default!r}: want one")
+                raise TypeError(f"the key {name} has two defaults, {defaults[name]!r} and {default!r}.\n  Give it the same default in every function.")
     channel = connect()
     hello = channel.read()
     if hello is None:

@@ -103,7 +103,7 @@ def test_each_row_of_a_comparison_names_both_sides(log):
 @pytest.mark.parametrize(
     "ask, form",
     [
-        (lambda log: reprise.simulate(log, policy=policy), 'the function policy: .* policy="python3 my_router.py"'),
+        (lambda log: reprise.simulate(log, policy=policy), 'but is the function policy.\n  Write it as in policy="python3 my_router.py"'),
         (lambda log: reprise.simulate(log, policy=["python3", "mine.py"]), 'policy="python3 my_router.py"'),
         (lambda log: reprise.simulate(log, instances=[1, 2]), "instances=N"),
         (lambda log: reprise.simulate(log, instances=True), "instances=N"),

@@ -47,7 +47,7 @@ def test_a_frame_is_a_log(log):
     frame, expected = pandas.read_csv(log), reprise.simulate(log).summary
     assert reprise.simulate(reprise.simulate(reprise.simulate(frame.set_index("timestamp_ms")))).summary == expected
     reprise.simulate(frame, out="kept")
-    with pytest.raises(reprise.InputError, match="holds the files of a run"):
+    with pytest.raises(reprise.InputError, match="already holds a run.\n  Choose another --out"):
         reprise.simulate(frame.head(3), out="kept")
     assert reprise.simulate("kept").summary == expected and len(list(Path().glob("trace-*"))) == 1
     reprise.simulate(frame.head(3), out="kept", overwrite=True)
@@ -80,7 +80,7 @@ def test_a_variable_names_the_program(monkeypatch):
     monkeypatch.setenv("REPRISE_PROGRAM", "./other")
     assert reprise.executable() == Path("other").absolute()
     monkeypatch.setenv("REPRISE_PROGRAM", "./missing")
-    with pytest.raises(FileNotFoundError, match="REPRISE_PROGRAM: ./missing"):
+    with pytest.raises(FileNotFoundError, match="REPRISE_PROGRAM is ./missing"):
         reprise.executable()
 
 
@@ -150,9 +150,9 @@ def test_a_comparison_and_its_gate(log):
 
 
 def test_errors_have_the_message_of_the_program(log):
-    with pytest.raises(reprise.InputError, match="^--gpu: h1000: want"):
+    with pytest.raises(reprise.InputError, match='^--gpu: unknown GPU "h1000"'):
         reprise.simulate(log, gpu="h1000", model="llama-3.1-8b")
-    with pytest.raises(ValueError, match="unknown flag: --instance-count"):
+    with pytest.raises(ValueError, match="unknown flag --instance-count"):
         reprise.simulate(log, instance_count=2)
     with pytest.raises(reprise.InputError, match="nowhere"):
         reprise.load("nowhere")

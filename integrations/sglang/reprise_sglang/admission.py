@@ -77,9 +77,9 @@ def _tokenized(native: Callable[..., Any], manager: Any, *args: Any, **kwargs: A
 def admit(call: Call, request: Any, model_config: Any) -> None:
     """Raise Refusal unless SGLang's tokenized request can be forced."""
     if call.record is not None:
-        raise Refusal(f"{RECORD} is for vLLM; ask SGLang with return_routed_experts", RECORD)
+        raise Refusal(f"{RECORD} is for vLLM. Ask SGLang with return_routed_experts.", RECORD)
     if call.tokens is None:
-        raise Refusal(f"{TOKENS} is missing: routes are forced together with tokens only", TOKENS)
+        raise Refusal(f"routes are forced together with tokens only. Add {TOKENS}.", TOKENS)
     features = config.against_tokens()
     if features:
         raise Refusal(f"tokens cannot be forced with {features}", TOKENS)
@@ -100,10 +100,10 @@ def _check_options(request: Any) -> None:
         raise Refusal("this request generates no tokens", TOKENS)
     for field in ("n", "beam_width"):
         if (getattr(sampling, field) or 1) != 1:
-            raise Refusal(f"{field} is {getattr(sampling, field)}, must be 1 where tokens are forced", field)
+            raise Refusal(f"{field} is {getattr(sampling, field)}, but must be 1 where tokens are forced", field)
     for field in _GRAMMARS:
         if getattr(sampling, field):
-            raise Refusal(f"{field} is set, which contradicts recorded tokens", field)
+            raise Refusal(f"{field} is set, which contradicts recorded tokens. Remove it.", field)
     for field in _UNSUPPORTED:
         if getattr(request, field):
             raise Refusal(f"{field} is not supported with {TOKENS}", field)

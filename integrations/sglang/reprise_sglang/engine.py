@@ -45,7 +45,7 @@ class Engine:
 
         options, runner = settings.current(), scheduler.tp_worker.model_runner
         if options.record_routes:
-            raise UnsupportedServer("REPRISE_RECORD_ROUTES is for vLLM; start SGLang with --enable-return-routed-experts")
+            raise UnsupportedServer("REPRISE_RECORD_ROUTES is for vLLM.\n  Unset it, and start SGLang with --enable-return-routed-experts.")
         self.counters = Counters()
         self.layout = config.layout_of(runner.model_config)
         self.moe_layers = len(routers.find(runner.model))
@@ -75,7 +75,7 @@ class Engine:
             return None
         features = config.against_experts() if self.moe_layers else "this model's own kind of router"
         if features:
-            raise UnsupportedServer(f"experts cannot be forced with {features}; start without REPRISE_ROUTES_DIR")
+            raise UnsupportedServer(f"experts cannot be forced with {features}.\n  Start without REPRISE_ROUTES_DIR.")
         from sglang.srt.layers.moe import topk
 
         return routers.Routers(topk, runner, self.layout, config.most_rows(runner))
@@ -85,7 +85,7 @@ class Engine:
             return None
         features = config.against_pass_log()
         if features:
-            raise UnsupportedServer(f"passes cannot be logged with {features}; start without REPRISE_PASS_LOG")
+            raise UnsupportedServer(f"passes cannot be logged with {features}.\n  Start without REPRISE_PASS_LOG.")
         if not config.context().is_scheduler_io_rank():
             return None
         parallel = config.context().get_parallel()

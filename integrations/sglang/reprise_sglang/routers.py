@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from .gate import UnsupportedServer
+from .gate import UnsupportedServer, cannot_force_experts
 from .routes import Layout
 from .rule import WeightRule, select
 from .table import ForcedRoutes
@@ -72,8 +72,8 @@ class Routers:
         self._tried = None
         if not tried or type(output).__name__ != "StandardTopKOutput":
             raise UnsupportedServer(
-                f"layer {router.layer_id} routes inside its kernel ({type(output).__name__}); "
-                "choose another --moe-runner-backend, such as triton, to force experts"
+                f"layer {router.layer_id} routes inside its kernel ({type(output).__name__}).\n"
+                "  Choose another --moe-runner-backend, such as triton, to force experts."
             )
         ids, weights = tried[0]
         errors = {
@@ -83,7 +83,7 @@ class Routers:
         rule = min(errors, key=errors.__getitem__)
         # Rounding causes a few ulps of error, a wrong formula far more.
         if not errors[rule] <= max(1e-5, 4 * torch.finfo(dtype).eps):
-            raise UnsupportedServer(f"the weights of layer {router.layer_id} are neither softmax nor sigmoid scores")
+            raise cannot_force_experts(f"the weights of layer {router.layer_id} are neither softmax nor sigmoid scores")
         self.weight_error = max(self.weight_error, errors[rule])
         return rule
 
@@ -100,16 +100,16 @@ def _candidates(config: Any) -> list[WeightRule]:
 def _refuse_unsupported(model: Any, routers: list[Any], layout: Layout) -> None:
     if torch.version.hip or type(model).__name__.startswith("KimiK3"):
         # Their fused kernels skip the router in small batches, which a graph's replay would hide.
-        raise UnsupportedServer("experts cannot be forced on ROCm or in Kimi K3")
+        raise cannot_force_experts("ROCm and Kimi K3 are not supported")
     for router in routers:
         if not hasattr(router, "topk_config"):
-            raise UnsupportedServer("this model chooses experts by token id")
+            raise cannot_force_experts("this model chooses experts by token id")
         config = router.topk_config
         if config.custom_routing_function is not None:
-            raise UnsupportedServer("this model has a routing function of its own")
+            raise cannot_force_experts("this model has a routing function of its own")
         if config.num_shared_topk_slots:
-            raise UnsupportedServer("shared experts are fused with the routed ones; add --disable-shared-experts-fusion")
+            raise UnsupportedServer("shared experts are fused with the routed ones.\n  Add --disable-shared-experts-fusion.")
         if config.top_k != layout.top_k or not layout.experts or not 0 <= router.layer_id < layout.layers:
-            raise UnsupportedServer(f"layer {router.layer_id} takes {config.top_k} experts, but the model's config.json gives {layout}")
+            raise cannot_force_experts(f"layer {router.layer_id} takes {config.top_k} experts, but the model's config.json gives {layout}")
     if len({router.layer_id for router in routers}) != len(routers):
-        raise UnsupportedServer("a layer of this model has several routers")
+        raise cannot_force_experts("a layer of this model has several routers")

@@ -49,8 +49,8 @@ def test_other_requests_are_untouched(params):
 @pytest.mark.parametrize(("params", "changed", "reason"), [
     ({"reprise_tokens": []}, {}, "non-empty list"),
     ({"reprise_tokens": [True]}, {}, "non-empty list"),
-    ({"reprise_tokens": None}, {}, "is missing"),
-    ({"reprise_routes": "a"}, {}, "is missing"),
+    ({"reprise_tokens": None}, {}, "Add reprise_tokens"),
+    ({"reprise_routes": "a"}, {}, "Add reprise_tokens"),
     ({"reprise_token": [1]}, {}, "unknown key"),
     ({"reprise_tokens": [1], "reprise_record": "a"}, {}, "return_routed_experts"),
     ({"reprise_tokens": [1, 100, -1]}, {}, r"\[100, -1\] are outside"),
@@ -61,7 +61,7 @@ def test_other_requests_are_untouched(params):
     ({"reprise_tokens": [1]}, {"regex": "a+"}, "regex"),
     ({"reprise_tokens": [1]}, {"options": {"return_logprob": True}}, "return_logprob"),
     ({"reprise_tokens": [1]}, {"prompt": 21}, "cut the prompt of 21 tokens to 20"),
-    ({"reprise_tokens": [1], "reprise_routes": "a"}, {}, "without REPRISE_ROUTES_DIR"),
+    ({"reprise_tokens": [1], "reprise_routes": "a"}, {}, "Start it with REPRISE_ROUTES_DIR"),
 ])
 def test_what_cannot_be_forced_is_refused_and_counted(params, changed, reason):
     before = admission.counts.refused
@@ -80,7 +80,7 @@ def test_routes_must_cover_the_recorded_output_and_not_the_limit(tmp_path, monke
     monkeypatch.setenv("REPRISE_ROUTES_DIR", str(tmp_path))
     np.save(tmp_path / "a.npy", np.broadcast_to(np.arange(2), (5, 3, 2)))
     send({"reprise_tokens": [1, 2], "reprise_routes": "a"})
-    with pytest.raises(ValueError, match="covers 5 positions, this call computes 6"):
+    with pytest.raises(ValueError, match="covers 5 positions, but this call computes 6"):
         send({"reprise_tokens": [1, 2, 3], "reprise_routes": "a"})
 
 

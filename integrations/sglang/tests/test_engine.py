@@ -149,7 +149,7 @@ def test_routers_that_cannot_be_forced_stop_the_start(table, routers, reason):
 
 def test_settings_that_cannot_work_stop_the_start(table, now, monkeypatch, tmp_path):
     now.get_parallel().attn_dp_enabled = now.get_exec().overlap.enable_two_batch_overlap = True
-    with pytest.raises(UnsupportedServer, match="with DP attention, --enable-two-batch-overlap; start without"):
+    with pytest.raises(UnsupportedServer, match="with DP attention, --enable-two-batch-overlap.\n  Start without"):
         armed([TopK(1)])
     now.get_spec().speculative_algorithm = "EAGLE"
     assert not armed().reprise.tokens

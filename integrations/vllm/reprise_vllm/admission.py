@@ -78,7 +78,7 @@ def install(processor_class: Any, error: Callable[..., Exception]) -> None:
         try:
             describe(self)
         except AttributeError as missing:  # fail at startup rather than on every request
-            raise gate.UnsupportedServer(f"{missing}; this version of vLLM is not supported") from None
+            raise gate.unsupported_version(str(missing)) from None
 
     @functools.wraps(native)
     def process_inputs(self: Any, request_id: str, prompt: Any, params: Any, *args: Any, **kwargs: Any) -> Any:
@@ -134,18 +134,18 @@ def refuse_contradictions(params: Any, call: Call | None) -> None:
     if call is None:
         return
     if params.n != 1:
-        raise Refusal(f"n is {params.n}, must be 1 where tokens or routes are forced or recorded", "n")
+        raise Refusal(f"n is {params.n}, but must be 1 where tokens or routes are forced or recorded", "n")
     if call.tokens is None:
         return
     for field in ("structured_outputs", "bad_words", "repetition_detection", "thinking_token_budget"):
         if getattr(params, field, None):
-            raise Refusal(f"{field} is set, which contradicts recorded tokens", field)
+            raise Refusal(f"{field} is set, which contradicts recorded tokens. Remove it.", field)
 
 
 def refuse_seed(server: Server, sampling: Any) -> None:
     """Reject seeds on the V1 CPU runner, where they crash the engine during chunked prefill."""
     if server.cpu and server.runner == "v1" and sampling.seed is not None:
-        raise Refusal("seed ends the engine of the V1 CPU runner when the prompt is chunked", "seed")
+        raise Refusal("seed ends the engine of the V1 CPU runner when the prompt is chunked. Remove it.", "seed")
 
 
 def refuse_cut_trace(asked: int, sampling: Any) -> None:
@@ -166,7 +166,7 @@ def admit(call: Call, server: Server, sampling: Any, prompt: int) -> None:
     ``prompt`` is the number of prompt tokens. Raises Refusal.
     """
     if server.speculative:
-        raise Refusal("speculative decoding is on, drafts have no recorded tokens or routes", _first_key(call))
+        raise Refusal("speculative decoding is on, but drafts have no recorded tokens or routes. Start the server without it.", _first_key(call))
     if call.tokens is not None:
         _check_tokens(call.tokens, server, sampling, prompt)
         _disable_stop_conditions(sampling)
@@ -183,8 +183,8 @@ def _first_key(call: Call) -> str:
 def _check_tokens(tokens: list[int], server: Server, sampling: Any, prompt: int) -> None:
     if server.runner == "v2":
         raise Refusal(
-            f"{TOKENS} is for the V1 runner; this server runs V2: start it with --enable-trace-replay "
-            "and send trace_decode_token_ids to /inference/v1/generate",
+            f"{TOKENS} is for the V1 runner, but this server runs V2. "
+            "Start it with --enable-trace-replay, and send trace_decode_token_ids to /inference/v1/generate.",
             TOKENS,
         )
     outside = [t for t in tokens if not 0 <= t < server.vocabulary]
@@ -192,17 +192,17 @@ def _check_tokens(tokens: list[int], server: Server, sampling: Any, prompt: int)
         raise Refusal(f"token ids {outside[:8]} are outside the vocabulary of {server.vocabulary}", TOKENS)
     if sampling.max_tokens != len(tokens):
         raise Refusal(
-            f"max_tokens is {sampling.max_tokens}, must equal the {len(tokens)} recorded tokens "
+            f"max_tokens is {sampling.max_tokens}, but must equal the {len(tokens)} recorded tokens "
             "(the server may have lowered it to the room left in the context)",
             "max_tokens",
         )
     if prompt + len(tokens) > server.max_model_len:
         raise Refusal(
-            f"prompt ({prompt}) + recorded output ({len(tokens)}) exceed max_model_len ({server.max_model_len})",
+            f"the prompt ({prompt} tokens) and the recorded output ({len(tokens)}) exceed max_model_len ({server.max_model_len})",
             TOKENS,
         )
     if sampling.trace_decode_token_ids:
-        raise Refusal(f"{TOKENS} and trace_decode_token_ids are both set", TOKENS)
+        raise Refusal(f"{TOKENS} and trace_decode_token_ids are both set. Remove one of them.", TOKENS)
 
 
 def _disable_stop_conditions(sampling: Any) -> None:
@@ -218,7 +218,7 @@ def _disable_stop_conditions(sampling: Any) -> None:
 def _check_routes(call: Call, server: Server, sampling: Any, prompt: int) -> None:
     output = call.tokens or sampling.trace_decode_token_ids
     if not output:
-        raise Refusal("routes are forced together with tokens only: the output is not fixed", ROUTES)
+        raise Refusal(f"routes are forced together with tokens only. Add {TOKENS}, or trace_decode_token_ids on the V2 runner.", ROUTES)
     routes.require(server.routes_dir, str(call.routes), server.layout, prompt + len(output) - 1)
 
 
@@ -232,7 +232,7 @@ def record_unasked(request: Any, request_id: str, server: Server) -> None:
 
 def _check_record(name: str, server: Server) -> None:
     if not server.record_routes or server.routes_dir is None:
-        raise Refusal("this server records no routes: it was started without REPRISE_RECORD_ROUTES=1", RECORD)
+        raise Refusal("this server records no routes. Start it with REPRISE_RECORD_ROUTES=1 and REPRISE_ROUTES_DIR.", RECORD)
     if not server.layout.experts:
         raise Refusal("this model has no experts", RECORD)
     try:
@@ -240,4 +240,4 @@ def _check_record(name: str, server: Server) -> None:
     except ValueError as error:
         raise Refusal(str(error), RECORD) from None
     if taken:
-        raise Refusal(f"a route table {name!r} exists already", RECORD)
+        raise Refusal(f"a route table {name!r} exists already. Choose another name.", RECORD)

@@ -18,7 +18,10 @@ RECORD = PREFIX + "record"
 
 
 class Refusal(ValueError):
-    """The request cannot be served exactly; ``key`` is the offending field."""
+    """The request cannot be served exactly; ``key`` is the offending field.
+
+    The message is one line, because clients quote it in their own.
+    """
 
     def __init__(self, message: str, key: str) -> None:
         super().__init__(f"reprise: {message}")
@@ -50,7 +53,7 @@ def parse(extra_args: Mapping[str, Any] | None) -> Call | None:
         return None
     for key in options:
         if key not in (TOKENS, ROUTES, RECORD):
-            raise Refusal(f"unknown key {key}; expected one of {TOKENS}, {ROUTES}, {RECORD}", key)
+            raise Refusal(f"unknown key {key}. Use {TOKENS}, {ROUTES} or {RECORD}.", key)
     return Call(_token_ids(options.get(TOKENS)), _name(options, ROUTES), _name(options, RECORD))
 
 

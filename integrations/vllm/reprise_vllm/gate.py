@@ -20,16 +20,26 @@ class UnsupportedServer(RuntimeError):
         super().__init__(f"reprise: {reason}")
 
 
+def cannot_force_experts(reason: str) -> UnsupportedServer:
+    """Return the error for a model whose experts cannot be forced."""
+    return UnsupportedServer(f"experts cannot be forced, because {reason}.\n  Start without REPRISE_ROUTES_DIR.")
+
+
+def unsupported_version(evidence: str) -> UnsupportedServer:
+    """Return the error for a server that lacks something which the plug-in uses."""
+    return UnsupportedServer(
+        f"{evidence}, so this version of {SERVER} is not supported.\n"
+        "  Use a version that the plug-in's README lists, or uninstall the plug-in."
+    )
+
+
 def require_parameters(function: Callable[..., Any], *names: str) -> None:
     """Raise UnsupportedServer unless ``function`` has the named parameters."""
     have = list(inspect.signature(function).parameters)
     missing = [name for name in names if name not in have]
     if missing:
         where = getattr(function, "__qualname__", repr(function))
-        raise UnsupportedServer(
-            f"{where} has no parameter {', '.join(missing)} (it has {', '.join(have)}); "
-            f"this version of {SERVER} is not supported"
-        )
+        raise unsupported_version(f"{where} has no parameter {', '.join(missing)} (it has {', '.join(have)})")
 
 
 def require_attributes(thing: object, *names: str) -> None:
@@ -37,4 +47,4 @@ def require_attributes(thing: object, *names: str) -> None:
     missing = [name for name in names if not hasattr(thing, name)]
     if missing:
         kind = thing if isinstance(thing, type) else type(thing)
-        raise UnsupportedServer(f"{kind.__name__} has no {', '.join(missing)}; this version of {SERVER} is not supported")
+        raise unsupported_version(f"{kind.__name__} has no {', '.join(missing)}")

@@ -68,7 +68,7 @@ def on_import(name: str, hook: Hook) -> None:
     module = sys.modules.get(name)
     if module is not None:
         if getattr(module.__spec__, "_initializing", False):
-            raise RuntimeError(f"reprise: {name} is half imported, the plug-in was loaded too late")
+            raise RuntimeError(f"reprise: {name} is half imported, because the plug-in was loaded too late")
         hook(module)
         return
     _finder.hooks[name] = hook

@@ -53,9 +53,9 @@ def refuse_fused_decode(config: Any, model: Any) -> None:
     Their kernels take the gate's weights (``models/deepseek_v41/amd/mono_decode.py``, ``models/minimax_m3/amd/glue``).
     """
     if getattr(getattr(config, "kernel_config", None), "monokernel", False):
-        raise gate.UnsupportedServer("--monokernel routes inside its decode kernels; start without it to force experts")
+        raise gate.UnsupportedServer("--monokernel routes inside its decode kernels.\n  Start without it to force experts.")
     if any(getattr(module, "m3_glue", None) is not None for module in model.modules()):
-        raise gate.UnsupportedServer("MiniMax M3 routes inside its decode kernels on this GPU; start without REPRISE_ROUTES_DIR")
+        raise gate.cannot_force_experts("MiniMax M3 routes inside its decode kernels on this GPU")
 
 
 def bind(
@@ -69,15 +69,15 @@ def bind(
     for layer in layers:
         if not is_modular(layer):
             raise gate.UnsupportedServer(
-                f"layer {layer.layer_id} routes inside its kernel ({type(layer._quant_method).__name__}); "
-                "choose another --moe-backend to force experts"
+                f"layer {layer.layer_id} routes inside its kernel ({type(layer._quant_method).__name__}).\n"
+                "  Choose another --moe-backend to force experts."
             )
         gate.require_parameters(layer.router._compute_routing, "hidden_states", "router_logits", "indices_type")
         rules.append(rule_for(layer.router))
         error = max(error, _self_check(layer.router, rules[-1], hidden_size, dtype, device))
     # Weights are in 0..1. Rounding causes a few ulps of error, a wrong formula far more.
     if error > max(1e-5, 4 * torch.finfo(dtype).eps):
-        raise gate.UnsupportedServer(f"the routers' own weights differ from the stated rule by {error:.3g}")
+        raise gate.cannot_force_experts(f"the routers' own weights differ from the stated rule by {error:.3g}")
     bound = BoundRouters([int(x.layer_id) for x in layers], type(layers[0].router).__name__, rules[0], error)
     if seen is not None:
         dense = [layer for layer in range(seen.buffer.shape[1]) if layer not in bound.layers]

@@ -79,7 +79,7 @@ class RouteFiles:
 def require(files: RouteFiles | None, name: str, layout: Layout, positions: int) -> None:
     """Raise Refusal unless the named table can be forced on a call that computes ``positions``."""
     if files is None:
-        raise Refusal("this server forces no experts: it was started without REPRISE_ROUTES_DIR", ROUTES)
+        raise Refusal("this server forces no experts. Start it with REPRISE_ROUTES_DIR set to the folder of the route tables.", ROUTES)
     if not layout.experts:
         raise Refusal("this model has no experts", ROUTES)
     try:
@@ -99,15 +99,15 @@ def _plain(error: Exception) -> str:
 def check(table: Table, layout: Layout, positions: int) -> str | None:
     """Return why ``table`` does not fit a call that computes ``positions``, or None if it fits."""
     if table.dtype.kind not in "iu":
-        return f"holds {table.dtype}, expected integers"
+        return f"holds {table.dtype}, but must hold integers"
     if table.ndim != 3:
-        return f"has {table.ndim} dimensions, expected [positions, layers, top_k]"
+        return f"has {table.ndim} dimensions, but must have the shape [positions, layers, top_k]"
     if table.shape[0] != positions:
-        return f"covers {table.shape[0]} positions, this call computes {positions}"
+        return f"covers {table.shape[0]} positions, but this call computes {positions}"
     if table.shape[1:] != (layout.layers, layout.top_k):
         return (
             f"has {table.shape[1]} layers of top {table.shape[2]}, "
-            f"the model has {layout.layers} of top {layout.top_k}"
+            f"but the model has {layout.layers} of top {layout.top_k}"
         )
     return _check_ids(np.asarray(table, dtype=np.int32), layout.experts)
 
@@ -117,7 +117,7 @@ def _check_ids(ids: npt.NDArray[np.int32], experts: int) -> str | None:
         return f"holds ids outside -1..{experts - 1}"
     hole = ids < 0
     if bool((hole.any(-1) & ~hole.all(-1)).any()):
-        return "has rows that are native in part: -1 must fill a whole row of a layer"
+        return "has rows that are native in part, but -1 must fill a whole row of a layer"
     ordered = np.sort(ids, axis=-1)
     repeated = (ordered[..., 1:] == ordered[..., :-1]).any(-1)
     # -1 repeats in holes, 0 in layers without experts.

@@ -34,9 +34,9 @@ def read(environment: Mapping[str, str]) -> Settings:
     pass_log = environment.get("REPRISE_PASS_LOG")
     record = environment.get("REPRISE_RECORD_ROUTES") or "0"
     if record not in ("0", "1", "all"):
-        raise ValueError(f"reprise: REPRISE_RECORD_ROUTES is {record!r}, must be 0, 1 or all")
+        raise ValueError(f"reprise: REPRISE_RECORD_ROUTES must be 0, 1 or all, but is {record!r}.")
     if record != "0" and not routes_dir:
-        raise ValueError("reprise: REPRISE_RECORD_ROUTES is set, but REPRISE_ROUTES_DIR is not")
+        raise ValueError("reprise: REPRISE_RECORD_ROUTES is set, but REPRISE_ROUTES_DIR is not.\n  Set that to a folder for the route tables.")
     return Settings(
         routes_dir=Path(routes_dir) if routes_dir else None,
         record_routes=record != "0",

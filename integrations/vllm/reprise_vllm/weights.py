@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from .gate import UnsupportedServer
+from .gate import cannot_force_experts
 from .rule import WeightRule as WeightRule
 
 
@@ -23,11 +23,11 @@ def rule_for(router: Any) -> WeightRule:
         "GroupedTopKRouter": _grouped,
     }
     if kind not in rules:
-        raise UnsupportedServer(f"the weights of {kind} cannot be computed for forced experts")
+        raise cannot_force_experts(f"the weights of {kind} cannot be computed")
     if router.scoring_func not in ("softmax", "sigmoid"):
-        raise UnsupportedServer(f"{kind} scores by {router.scoring_func}; only softmax and sigmoid are supported")
+        raise cannot_force_experts(f"{kind} scores by {router.scoring_func}, and not by softmax or sigmoid")
     if getattr(router, "num_fused_shared_experts", 0):
-        raise UnsupportedServer(f"{kind} appends shared experts to the routed ones")
+        raise cannot_force_experts(f"{kind} appends shared experts to the routed ones")
     return rules[kind](router)
 
 
@@ -38,7 +38,7 @@ def _plain(router: Any) -> WeightRule:
 
 def _biased(router: Any) -> WeightRule:
     if router._hash_indices_table is not None or router.bias_vl is not None:
-        raise UnsupportedServer("this router chooses experts by token id")
+        raise cannot_force_experts("this router chooses experts by token id")
     return WeightRule(router.scoring_func, router.renormalize, router.routed_scaling_factor)
 
 
@@ -46,17 +46,17 @@ def _grouped(router: Any) -> WeightRule:
     groups, experts = router.num_expert_group, router.global_num_experts
     if experts <= groups or experts % groups:
         # vLLM then falls back to other formulas, without scoring function or scale.
-        raise UnsupportedServer(f"{experts} experts do not divide into {groups} groups")
+        raise cannot_force_experts(f"{experts} experts do not divide into {groups} groups")
     return WeightRule(router.scoring_func, router.renormalize, router.routed_scaling_factor, upcast=False)
 
 
 def _cpu(router: Any) -> WeightRule:
     if router.custom_routing_function is not None:
-        raise UnsupportedServer("this model has a routing function of its own")
+        raise cannot_force_experts("this model has a routing function of its own")
     if router._hash_indices_table is not None:
-        raise UnsupportedServer("this router chooses experts by token id")
+        raise cannot_force_experts("this router chooses experts by token id")
     if router.use_grouped_topk:
         return replace(_grouped(router), upcast=True)
     if router.scoring_func != "softmax":
-        raise UnsupportedServer(f"CPURouter without groups scores by softmax only, not {router.scoring_func}")
+        raise cannot_force_experts(f"CPURouter without groups scores by softmax only, not {router.scoring_func}")
     return replace(_plain(router), upcast=False)

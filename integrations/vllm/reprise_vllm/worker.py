@@ -32,8 +32,8 @@ class Worker:
         options = settings.current()
         if parallel.pipeline_parallel_size > 1 and (options.pass_log or options.record_routes):
             raise UnsupportedServer(
-                "a stage of a pipeline sees neither a whole pass nor all layers; "
-                "start without REPRISE_PASS_LOG and REPRISE_RECORD_ROUTES"
+                "a stage of a pipeline sees neither a whole pass nor all layers.\n"
+                "  Start without REPRISE_PASS_LOG and REPRISE_RECORD_ROUTES."
             )
         if options.routes_dir and not options.routes_dir.is_dir():
             raise UnsupportedServer(f"REPRISE_ROUTES_DIR is {options.routes_dir}, which is not a folder")
@@ -69,14 +69,14 @@ class Worker:
         }
         if any(regrouped.values()):
             raise UnsupportedServer(
-                f"experts cannot be forced with {', '.join(name for name, on in regrouped.items() if on)}: "
-                "token rows are regrouped before they are routed; start without REPRISE_ROUTES_DIR"
+                f"experts cannot be forced with {', '.join(name for name, on in regrouped.items() if on)}, "
+                "because token rows are regrouped before they are routed.\n  Start without REPRISE_ROUTES_DIR."
             )
         routers.refuse_fused_decode(config, runner.get_model())
         if self.graphs and runner.device.type == "cpu":
             # On a CPU, unlike a GPU, routers are compiled with the model, and vLLM's compile cache
             # could bring back unwrapped routers.
-            raise UnsupportedServer("experts can be forced on a CPU with --enforce-eager only")
+            raise UnsupportedServer("experts can be forced on a CPU only in eager mode.\n  Add --enforce-eager.")
         graph_rows = getattr(config.compilation_config, "max_cudagraph_capture_size", None) or 0
         rows = max(config.scheduler_config.max_num_batched_tokens, config.scheduler_config.max_num_seqs, graph_rows)
         self.forced = ForcedRoutes(rows, self.layout, runner.device)

@@ -36,8 +36,8 @@ TOKENS = {"reprise_tokens": [9, 2, 9]}
     ("extra", "server", "params", "reason"),
     [
         ({"reprise_tokens": [9, 100, -1]}, {}, {}, r"\[100, -1\] are outside the vocabulary of 100"),
-        (TOKENS, {}, {"max_tokens": 2}, "max_tokens is 2, must equal the 3"),
-        (TOKENS, {}, {"max_tokens": 4}, "max_tokens is 4, must equal the 3"),
+        (TOKENS, {}, {"max_tokens": 2}, "max_tokens is 2, but must equal the 3"),
+        (TOKENS, {}, {"max_tokens": 4}, "max_tokens is 4, but must equal the 3"),
         (TOKENS, {}, {"n": 2}, "n is 2"),
         (TOKENS, {}, {"structured_outputs": {"regex": "a"}}, "structured_outputs is set"),
         (TOKENS, {}, {"bad_words": ["x"]}, "bad_words is set"),
@@ -45,13 +45,13 @@ TOKENS = {"reprise_tokens": [9, 2, 9]}
         (TOKENS, {}, {"thinking_token_budget": 8}, "thinking_token_budget is set"),
         (TOKENS, {}, {"trace_decode_token_ids": [1, 2, 3]}, "both set"),
         (None, {}, {"trace_decode_token_ids": [1], "n": 2}, "requires n=1"),
-        (TOKENS, {"model": {"max_model_len": 7}}, {}, r"prompt \(5\) \+ recorded output \(3\) exceed max_model_len \(7\)"),
+        (TOKENS, {"model": {"max_model_len": 7}}, {}, r"prompt \(5 tokens\) and the recorded output \(3\) exceed max_model_len \(7\)"),
         (TOKENS, {"speculative": object()}, {}, "speculative decoding is on"),
         (TOKENS, {"v2": True}, {}, "this server runs V2.*trace_decode_token_ids"),
         ({"reprise_tokens": ["a"]}, {}, {}, "list of integers"),
         ({"reprise_route": "x"}, {}, {}, "unknown key reprise_route"),
-        ({"reprise_routes": "x"} | TOKENS, {}, {}, "started without REPRISE_ROUTES_DIR"),
-        ({"reprise_record": "x"}, {}, {}, "started without REPRISE_RECORD_ROUTES"),
+        ({"reprise_routes": "x"} | TOKENS, {}, {}, "Start it with REPRISE_ROUTES_DIR"),
+        ({"reprise_record": "x"}, {}, {}, "Start it with REPRISE_RECORD_ROUTES"),
         ({"reprise_record": "x"}, {}, {"n": 2}, "n is 2"),
         (None, {"device": "cpu"}, {"seed": 1}, "seed ends the engine"),
     ],
@@ -118,7 +118,7 @@ def test_routes_without_tokens_are_refused(folder: Path) -> None:
 
 def test_routes_of_another_length_are_refused(folder: Path) -> None:
     np.save(folder / "short.npy", routes(6))
-    with pytest.raises(Invalid, match="covers 6 positions, this call computes 7"):
+    with pytest.raises(Invalid, match="covers 6 positions, but this call computes 7"):
         submit(TOKENS | {"reprise_routes": "short"})
 
 

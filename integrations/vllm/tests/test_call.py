@@ -23,7 +23,7 @@ def test_tokens_must_be_integers(tokens: object) -> None:
 
 
 def test_misspelt_keys_are_refused() -> None:
-    with pytest.raises(Refusal, match="unknown key reprise_token;"):
+    with pytest.raises(Refusal, match="unknown key reprise_token. Use"):
         parse({"reprise_token": [1]})
 
 

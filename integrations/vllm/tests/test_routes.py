@@ -60,10 +60,10 @@ def test_tables_that_can_be_forced(table: np.ndarray) -> None:
 @pytest.mark.parametrize(
     ("table", "reason"),
     [
-        (routes(4), "covers 4 positions, this call computes 3"),
-        (routes(3, layers=3), "3 layers of top 2, the model has 2 of top 2"),
+        (routes(4), "covers 4 positions, but this call computes 3"),
+        (routes(3, layers=3), "3 layers of top 2, but the model has 2 of top 2"),
         (routes(3, top_k=1), "2 layers of top 1"),
-        (routes(3).astype(np.float32), "float32, expected integers"),
+        (routes(3).astype(np.float32), "float32, but must hold integers"),
         (routes(3)[0], "2 dimensions"),
         (changed(0, 0, [4, 1]), r"outside -1\.\.3"),
         (changed(0, 0, [-2, 1]), r"outside -1\.\.3"),

@@ -26,7 +26,7 @@ def test_all_calls_can_be_recorded() -> None:
 
 
 def test_invalid_values_are_rejected() -> None:
-    with pytest.raises(ValueError, match="'yes', must be 0, 1 or all"):
+    with pytest.raises(ValueError, match="must be 0, 1 or all, but is 'yes'"):
         settings.read({"REPRISE_ROUTES_DIR": "r", "REPRISE_RECORD_ROUTES": "yes"})
 
 
