@@ -44,13 +44,15 @@ func doubtsOf(c *predict.Correction) (found metrics.Findings) {
 	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
 	for _, code := range fitDoubts {
 		var texts []string
+		var firstAdvice advice.Advice
 		for _, f := range c.Card.Findings {
 			if f.Code == code {
 				texts = append(texts, f.Text)
+				firstAdvice = cmp.Or(firstAdvice, f.Advice)
 			}
 		}
 		if texts != nil {
-			found.Add(code, "%s %s", opening, strings.Join(texts, " "))
+			found.Join(metrics.Finding{Code: code, Text: opening + " " + strings.Join(texts, " "), Advice: firstAdvice})
 			opening = "Also for " + c.File + ":"
 		}
 	}

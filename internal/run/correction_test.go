@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -26,6 +27,19 @@ func fittedOn(t *testing.T, measured Pool, change func(*fit.Card), weights ...fl
 	path := filepath.Join(t.TempDir(), "mine.json")
 	expect.NoError(t, errors.Join(err, os.WriteFile(path, text, 0o666)))
 	return func(p *Pool) { p.Latency.Model, p.Latency.Path = "fitted", path }
+}
+
+func TestADoubtOfAFitKeepsItsAdvice(t *testing.T) {
+	remedy := advice.On("latency.gpu", "check --gpu")
+	addDoubt := func(card *fit.Card) {
+		card.Findings = []fit.Finding{
+			{Code: "description_in_doubt", Text: "It is slow."},
+			{Code: "description_in_doubt", Text: "It is small: check --gpu.", Advice: remedy},
+		}
+	}
+
+	pool := named(t, llama, fittedOn(t, named(t, llama), addDoubt, 1.5))
+	expect.Equal(t, "advice", pool.CorrectionFindings()[0].Advice, remedy)
 }
 
 func TestACorrectionSaysHowFarItApplies(t *testing.T) {

@@ -137,8 +137,8 @@ type Spec struct {
 	Variation run.Variation // how the traffic is changed
 	// Digest is equal for trials with equal outcomes.
 	Digest string
-	// Explain turns the error of a plan that cannot run into the reason of a refused trial.
-	Explain func(error) string
+	// Refusal words an error that keeps the trial from starting, as a refused trial.
+	Refusal func(error) *study.Trial
 	// Ended, if set, hears of the trial once it has run or was found in the store.
 	Ended func(*study.Trial)
 }
@@ -237,7 +237,8 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 		return nil, err
 	}
 	if err != nil {
-		t.Reason = s.Explain(err)
+		t = s.Refusal(err)
+		t.Digest = s.Digest
 		return t, nil
 	}
 	if budget != nil {

@@ -45,7 +45,7 @@ func baseline(ctx context.Context, sel *search.Selection, a *Answer) (found metr
 		}
 	}
 	if o.Status != study.OK {
-		found.Add("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with: %s.", o.Reason)
+		found.Join(o.FindingOfReason("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with"))
 		return found, nil
 	}
 	o.Base = o.Point.Base

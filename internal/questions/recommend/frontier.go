@@ -110,7 +110,8 @@ func (f *frontier) alone(ctx context.Context, modelError float64) (*Answer, erro
 	}
 	if len(a.Frontier) == 0 && all != nil {
 		reason := cmp.Or(all[0].Reason, "no run completed an output of several tokens, so none has a speed")
-		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.space.Shapes())})
+		excluded := study.Exclusion{Reason: reason, Shapes: len(f.space.Shapes()), Advice: all[0].ReasonAdvice}
+		a.Search.Excluded = append(a.Search.Excluded, excluded)
 	}
 	return a, nil
 }

@@ -3,6 +3,7 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/config/keys"
@@ -31,7 +32,8 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	err := b.Narrow(s.firstLoad(), func(load float64) (sweep.Verdict, error) {
 		sp, err := s.spaceAt(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
-			found.AddAtMost(metrics.Caution, "load_not_reached", "A load of %v could not be tried: %s.", load, sweep.Reason(err))
+			opening := fmt.Sprintf("A load of %v could not be tried", load)
+			found.Join(sweep.Refusal(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
 			return sweep.Unknown, nil
 		}
 		if err != nil {

@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/trace"
@@ -135,7 +137,7 @@ func (l *Lab) runBy(
 	target := l.Target
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
 		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
-		NoGaps: p.NoGaps, Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
+		NoGaps: p.NoGaps, Refusal: func(err error) *study.Trial { return Refusal(p.resolved.Explain(err)) }}
 	if p.Inner {
 		spec.CapacityCheck = run.Never
 	} else if p.Longer {
@@ -145,7 +147,17 @@ func (l *Lab) runBy(
 }
 
 // Refusal returns the trial of an impossible point.
-func Refusal(err error) *study.Trial { return &study.Trial{Status: study.Refused, Reason: Reason(err)} }
+func Refusal(err error) *study.Trial {
+	remedy := usererr.Of(err).Advice()
+	if problems, ok := err.(keys.Problems); ok {
+		for _, p := range problems {
+			remedy = cmp.Or(remedy, p.Message().Advice())
+		}
+	}
+
+	remedy.Text = asClause(remedy.Text)
+	return &study.Trial{Status: study.Refused, Reason: Reason(err), ReasonAdvice: remedy}
+}
 
 // Reason returns an error in one line, without its last full stop and the places where its keys were set.
 func Reason(err error) string {
@@ -156,5 +168,10 @@ func Reason(err error) string {
 			text = human.Join("; ", strings.TrimSuffix(text, "."), p.Text)
 		}
 	}
+	return asClause(text)
+}
+
+// asClause returns a text on one line, without its last full stop.
+func asClause(text string) string {
 	return strings.TrimSuffix(strings.Join(strings.Fields(text), " "), ".")
 }

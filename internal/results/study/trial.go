@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -89,6 +90,14 @@ type Trial struct {
 	Drained bool `json:"drained,omitempty"`
 	Score
 	Summary json.RawMessage `json:"summary,omitempty"` // summary.json without the instances
+
+	// ReasonAdvice is the part of Reason that only a command line can follow.
+	ReasonAdvice advice.Advice `json:"reason_advice,omitzero"`
+}
+
+// FindingOfReason returns a finding that continues an opening clause with the reason why the trial has no result.
+func (t *Trial) FindingOfReason(code, opening string) metrics.Finding {
+	return metrics.Finding{Code: code, Text: opening + ": " + t.Reason + ".", Advice: t.ReasonAdvice}
 }
 
 // Score says how a run did against its SLA. The shares are nil without an SLA or without such calls.

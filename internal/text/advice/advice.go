@@ -27,32 +27,11 @@ func (a Advice) To(value any) Advice {
 
 func (a Advice) String() string { return a.Text }
 
-var declared []Advice
-
-// Declare returns the text of advice for a message that is stored or passed on as a plain string, such as a reader's
-// note. Call it only to initialize a package's variable. The text may be a format with one %v amid fixed words.
-//
-// Add no further call: pass an [Advice] as an argument instead. [Among] recognizes declared advice only by searching
-// each string for its words, so rewording a message around them silently changes what a front end shows.
-func Declare(key, text string) string {
-	declared = append(declared, Advice{Key: key, Text: text})
-	return text
-}
-
 // Among returns the advice among the arguments of a format, or none.
 func Among(args ...any) Advice {
 	for _, arg := range args {
 		if a, ok := arg.(Advice); ok {
 			return a
-		}
-		text, _ := arg.(string)
-		for _, a := range declared {
-			head, tail, _ := strings.Cut(a.Text, "%v")
-			_, rest, begins := strings.Cut(text, head)
-			if value, _, ends := strings.Cut(rest, tail); begins && ends {
-				a.Text = head + value + tail
-				return a
-			}
 		}
 	}
 	return Advice{}
@@ -69,16 +48,3 @@ func (a Advice) RemoveFrom(message string) string {
 	}
 	return strings.TrimRight(before, " .,:;") + after
 }
-
-// Error is an error whose message has advice.
-type Error struct {
-	Message string
-	Advice  Advice
-}
-
-// Errorf returns an [*Error] with the advice among its arguments.
-func Errorf(format string, args ...any) error {
-	return &Error{Message: fmt.Sprintf(format, args...), Advice: Among(args...)}
-}
-
-func (e *Error) Error() string { return e.Message }

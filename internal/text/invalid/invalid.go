@@ -3,7 +3,6 @@ package invalid
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -41,20 +40,6 @@ func (e *Layout) Error() string { return e.Message().Error() }
 
 // Message returns the error as a statement and its remedies.
 func (e *Layout) Message() *usererr.Error { return e.Wording.ForSetting(e.Key) }
-
-// Argument is the error of a flag.
-type Argument struct {
-	At    string // the flag, and perhaps its value
-	Cause error
-}
-
-func (e *Argument) Error() string { return e.At + ": " + e.Cause.Error() }
-
-// Unwrap returns the cause.
-func (e *Argument) Unwrap() error { return e.Cause }
-
-// At returns an [*Argument] with a formatted cause.
-func At(flag, format string, args ...any) error { return &Argument{flag, fmt.Errorf(format, args...)} }
 
 // In prefixes the keys in err with the path of their section, unless a key is the section itself.
 // Other errors are unchanged.

@@ -133,7 +133,7 @@ func (sp *Space) Exclusions() []study.Exclusion {
 	})
 	for _, group := range alike {
 		reason, kind := sp.describe(group[0])
-		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: usererr.Of(group[0].why).Advice()}
+		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.Refusal(group[0].why).ReasonAdvice}
 		if small, ok := errors.AsType[*tooSmall](group[0].why); ok {
 			excluded.Remedy = small.remedy
 			excluded.Advice = small.advice

@@ -1,0 +1,17 @@
+package sweep
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+func TestAFindingOnARefusedTrialKeepsTheAdviceOfItsError(t *testing.T) {
+	err := usererr.New("the calls are text").Advise("trace.tokenizer", "Add --tokenizer DIR.")
+	finding := Refusal(err).FindingOfReason("no_baseline", "It cannot run")
+
+	expect.Equal(t, "text", finding.Text, "It cannot run: the calls are text. Add --tokenizer DIR.")
+	expect.Equal(t, "key", finding.Advice.Key, "trace.tokenizer")
+	expect.Equal(t, "text without advice", finding.Advice.RemoveFrom(finding.Text), "It cannot run: the calls are text.")
+}
