@@ -118,9 +118,9 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 	check(t, err)
 	s := open(t, replying("{}"))
 	for text, want := range map[string]string{
-		string(gpus):                         "mine is not used: it is a catalogue of GPUs",
-		"\ufeff\"Name\";\"BF16_TFLOPS\"\r\n": "mine is not used: it is a catalogue of GPUs",
-		`{"schema":"reprise.run"}`:           "mine is not used: it is the result of an earlier run",
+		string(gpus):                         "mine is not used, because it is a catalogue of GPUs",
+		"\ufeff\"Name\";\"BF16_TFLOPS\"\r\n": "mine is not used, because it is a catalogue of GPUs",
+		`{"schema":"reprise.run"}`:           "mine is not used, because it is the result of an earlier run",
 		`{"prompt":"what is bf16_tflops"}`:   `"kind":"log"`,
 	} {
 		_, got := s.do(s.request("POST", "/upload?name=mine", strings.NewReader(text)))
@@ -128,8 +128,9 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 	}
 }
 
-func TestDeclaredAdviceIsLeftOutOfPlainMessages(t *testing.T) {
-	got := values{}.inOwnWords("unread: a (use --column cached=a, or none in place of a name).", advice.Advice{})
+func TestAdviceIsLeftOutOfAFinding(t *testing.T) {
+	remedy := advice.On("trace.column", "(use --column cached=a, or none in place of a name)")
+	got := values{}.inOwnWords("unread: a "+remedy.Text+".", remedy)
 	if got != "unread: a." {
 		t.Error(got)
 	}

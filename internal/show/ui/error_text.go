@@ -32,7 +32,10 @@ var (
 	optionalClause  = regexp.MustCompile(`, (or|and|such as|as) |; | \(|$`)
 	plainWord       = regexp.MustCompile(`^[a-z]+$`)
 	deploymentNames = strings.NewReplacer(
-		"another "+deploymentFlag, "another dropped file", deploymentFlag+" FILE", "a dropped file", deploymentFlag, "a dropped file")
+		"another "+deploymentFlag, "another dropped file",
+		"with "+deploymentFlag+" FILE", "by dropping it here",
+		deploymentFlag+" FILE", "a dropped manifest",
+		deploymentFlag, "a dropped manifest")
 )
 
 // errorWording returns the wording of the errors of a setup.

@@ -49,6 +49,7 @@ func TestAStoredReasonLosesItsFlagsToo(t *testing.T) {
 
 func TestAWrongLoadOrSLOIsMarkedInItsField(t *testing.T) {
 	site := open(t, replying("{}"))
+	wantIn(t, site.post("/answer", "cached", "120")["headline"], "but is 120 %.", `data-faulty="cached"`)
 	wantIn(t, site.post("/answer", "tpot", "0")["headline"], "“Per token (TPOT)” must be above 0.", `data-faulty="tpot"`)
 	wantIn(t, site.post("/answer", "axis", "users", "load", "1.5")["headline"], "a whole number of users", `data-faulty="load"`)
 }

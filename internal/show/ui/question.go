@@ -264,6 +264,8 @@ func (q *question) checkTraffic() *refusal {
 		return refuse(ttftField.name, "Give a time for the first token, for each further token, or for both.")
 	case q.systemShare() > 0 && q.systemShare()+toNumber(q.get(cachedField)) >= 100:
 		return refuse(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
+	case toNumber(q.get(cachedField)) >= 100:
+		return refuse(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.", cachedField.quotedLabel(), q.get(cachedField))
 	}
 	return nil
 }
