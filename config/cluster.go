@@ -84,7 +84,8 @@ func (c *Config) checkCluster(derived bool) error {
 	p.Add(c.checkFleet())
 	if k := &c.Cluster; k.Buckets != nil && k.NumInstances != nil {
 		conflict := usererr.Conflict(usererr.This, usererr.Key("cluster.buckets")).
-			Remedy("Set num_instances in each bucket instead, as in %s", usererr.Key("cluster.buckets.0.num_instances").To(*k.NumInstances))
+			Remedy("Remove %s, and set num_instances in each bucket instead, as in %s",
+				usererr.This, usererr.Key("cluster.buckets.0.num_instances").To(*k.NumInstances))
 		p.Add(invalid.Setting(countKey, *k.NumInstances, conflict))
 	}
 	c.resolveTopology(&p)

@@ -287,7 +287,7 @@ func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
   F:2:30: unknown key "input.valu". Did you mean input.value?
     Use one of the keys in input: distribution, max, mean, min, range_ratio, std, value, values or weights.
   F:3:1: unknown key "rate". Did you mean arrival.rate?
-    List the 15 keys at the top level, such as arrival, output, tasks and tokens_per_image: reprise trace generate --help
+    To list the keys at the top level, run: reprise trace generate --help
   F:2:8: the fixed distribution needs input.value.
   turns.distribution: unknown distribution "fixd". Did you mean fixed?
     Use empirical, exponential, fixed, lognormal, normal or uniform.`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -27,13 +28,13 @@ func conflictWith(otherKey, reason string) *usererr.Error {
 // needsTokenBytes says that the setting depends on the size of a token's KV cache, which is unknown.
 func needsTokenBytes(reason string) *usererr.Error {
 	return usererr.Needs(usererr.This, "the size of a token's KV cache").Because("%s", reason).
-		Remedy("Add a model and a GPU, such as %s, or set %s.", exampleHardware("llama-3.1-8b"), usererr.Key("engine.kv_cache_bytes_per_token")).
+		Remedy("Add a model and a GPU, such as %s, or set %s.", exampleHardware(example.Model), usererr.Key("engine.kv_cache_bytes_per_token")).
 		Remedy("Or remove %s.", usererr.This)
 }
 
 // exampleHardware returns the arguments that put a model on a GPU.
 func exampleHardware(model string) fmt.Stringer {
-	return usererr.Words("%s %s", usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To("h100"))
+	return usererr.Words("%s %s", usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To(example.GPU))
 }
 
 // damagedRun refuses a run.json that no version of Reprise has written like that.

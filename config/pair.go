@@ -88,7 +88,7 @@ func needsPair(subject any) *usererr.Error {
 // countBesidePair refuses the number of instances of a section whose pools have their own.
 func countBesidePair(section string, instances int, pool usererr.Key) error {
 	conflict := usererr.Conflict(usererr.This, pool).Because("each pool has its own number of instances").
-		Remedy("Size the pools instead: %s", pairSizes(section, max(1, instances/2)))
+		Remedy("Remove %s, and size the pools instead: %s", usererr.This, pairSizes(section, max(1, instances/2)))
 	return invalid.Setting(section+".num_instances", instances, conflict)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -109,7 +110,7 @@ func (c *Config) checkStudy() error {
 	var p setting.Problems
 	const useRecommend = "Remove it and name a trace with its times, or find that fleet with reprise recommend."
 	if c.SLA == nil {
-		needs := usererr.Needs("sizing a fleet", "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
+		needs := usererr.Needs("sizing a fleet", "an SLO").Remedy(example.AddSLO)
 		p.Add(invalid.Setting("sla", "missing", needs))
 	}
 	if n := c.Arrival.Users; n != nil {

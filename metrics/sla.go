@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -99,7 +100,7 @@ func (s *SLA) Validate() error {
 // missingLimit is the message for an SLO that limits nothing.
 func (s *SLA) missingLimit() *usererr.Error {
 	if s.Attain != nil {
-		return usererr.Needs(usererr.Key("sla.attain"), "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
+		return usererr.Needs(usererr.Key("sla.attain"), "an SLO").Remedy(example.AddSLO)
 	}
 	return usererr.New("%s sets no limit", usererr.This).
 		Remedy("Give it ttft_ms, tpot_ms or e2e_ms, or for tasks makespan_ms or slowdown.")

@@ -37,7 +37,8 @@ func (t *rowTrace[R]) validate() (*validation[R], error) {
 		return nil, err
 	}
 	if s.rows == 0 {
-		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.names())
+		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.names()).
+			Remedy("Name a file that has a row for each request, or check the export that wrote this one.")
 	}
 	if s.scattered { // the tasks built so far are fragments
 		return s, nil

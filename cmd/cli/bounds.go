@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/gate"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -106,7 +107,7 @@ func (f failOn) validate(sla *metrics.SLA) error {
 
 // missingSLO refuses a flag that has no meaning without an SLO.
 func missingSLO(flag string) error {
-	return usererr.Needs(flag, "an SLO").Remedy("Add one, such as%s.", exampleSLO)
+	return usererr.Needs(flag, "an SLO").Remedy(example.AddSLO)
 }
 
 // check returns an error that lists every condition that holds.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -12,11 +13,15 @@ type commonUse struct {
 	arguments string   // what the command needs, unless it says so itself
 	example   []string // commands to run in turn
 	occasion  string   // when the example runs, if the files of init are not enough
+
+	// The example replaces the error's remedies, unless they name other ways to use the command.
+	keepsRemedies bool
+	takesMeans    bool // the mean lengths and a rate can stand in for the example's trace
 }
 
 const (
-	exampleHardware = " --model llama-3.1-8b --gpu h100"
-	exampleSLO      = " --slo 'ttft<=2s,tpot<=50ms'"
+	exampleHardware = " " + example.HardwareFlags
+	exampleSLO      = " " + example.SLOFlag
 	exampleURL      = "http://localhost:8000"
 	exampleServer   = "reprise serve" + exampleHardware // it listens at exampleURL
 	exampleRun      = "reprise simulate examples/gateway.csv" + exampleHardware
@@ -24,11 +29,11 @@ const (
 
 // commonUses holds the commonest use of each command that needs arguments, by [commandName].
 var commonUses = map[string]commonUse{
-	"simulate":  {example: []string{exampleRun}},
-	"sweep":     {example: []string{"reprise sweep examples/gateway.csv" + exampleHardware + " --vary instances=1,2,4"}},
-	"recommend": {example: []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO}},
+	"simulate":  {example: []string{exampleRun}, takesMeans: true},
+	"sweep":     {example: []string{"reprise sweep examples/gateway.csv" + exampleHardware + " --vary instances=1,2,4"}, keepsRemedies: true},
+	"recommend": {example: []string{"reprise recommend examples/gateway.csv" + exampleHardware + exampleSLO}, takesMeans: true},
 	"fleet":     {example: []string{"reprise fleet examples/gateway.csv" + exampleHardware + exampleSLO}},
-	"fit":       {example: []string{"reprise fit examples/benchmark.txt" + exampleHardware + " --out fitted.json"}},
+	"fit":       {example: []string{"reprise fit examples/benchmark.txt" + exampleHardware + " --out fitted.json"}, keepsRemedies: true},
 	"explain": {
 		arguments: "the folder of a run, a log or a benchmark's result",
 		example:   []string{exampleRun + " --slo 'ttft<=100ms' --out missed", "reprise explain missed"},
@@ -42,7 +47,7 @@ var commonUses = map[string]commonUse{
 		example:   []string{exampleRun + " --out base", exampleRun + " --instances 2 --out new", "reprise compare base new"},
 	},
 
-	"replay": {example: []string{"reprise replay examples/agents.jsonl --target " + exampleURL}},
+	"replay": {example: []string{"reprise replay examples/agents.jsonl --target " + exampleURL}, takesMeans: true},
 	"replay finish": {
 		arguments: "the folder of a replay that was killed",
 		example:   []string{"reprise replay finish DIR"},
@@ -86,16 +91,24 @@ var commonUses = map[string]commonUse{
 		example:   []string{"reprise trace mix examples/gateway.csv examples/mooncake.jsonl.gz --out mixed.jsonl"},
 	},
 
-	"latency show": {example: []string{"reprise latency show" + exampleHardware}},
+	"latency show": {example: []string{"reprise latency show" + exampleHardware}, keepsRemedies: true},
 	"catalog add": {
 		arguments: "a model's Hugging Face id or its config.json",
 		example:   []string{"reprise catalog add examples/config.json --name my-model --to my-models.csv"},
 	},
 }
 
-// addTo adds the example to the remedies of an error.
+// addTo makes the example the remedy of an error.
 func (u commonUse) addTo(err error) error {
-	message := usererr.Of(err).Remedy("For example, %s:", cmp.Or(u.occasion, `after "reprise init"`))
+	message := usererr.Of(err)
+	if !u.keepsRemedies {
+		message = usererr.New("%s", message.Statement()).OfFlag(message.Flag()).Wrap(err)
+		if u.takesMeans {
+			message = message.Remedy("Name a trace file, or describe the traffic with --input, --output and --rate.")
+		}
+	}
+
+	message = message.Remedy("For example, %s:", cmp.Or(u.occasion, `after "reprise init"`))
 	for _, command := range u.example {
 		message = message.Remedy("  %s", command)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
@@ -157,9 +158,9 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 	}
 	switch s := f.settings; {
 	case s.GPU != "" && s.ModelName == "":
-		return usererr.Needs("--gpu", "--model").Remedy("Add the measured model, such as --model llama-3.1-8b, or remove --gpu.")
+		return usererr.Needs("--gpu", "--model").Remedy("Add the measured model, such as --model %s, or remove --gpu.", example.Model)
 	case s.GPU == "" && s.ModelName != "":
-		return usererr.Needs("--model", "--gpu").Remedy("Add the measured GPU, such as --gpu h100, or remove --model.")
+		return usererr.Needs("--model", "--gpu").Remedy("Add the measured GPU, such as --gpu %s, or remove --model.", example.GPU)
 	}
 
 	paths := f.logs

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -142,7 +143,7 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
 		return err
 	}
-	next := "reprise recommend --fitted " + shell.Quote(f.out) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
+	next := "reprise recommend --fitted " + shell.Quote(f.out) + " --input 2000 --output 200 --rate 20 " + example.SLOFlag
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
 	return fail(err)
 }

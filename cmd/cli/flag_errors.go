@@ -64,15 +64,15 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	return usererr.New("unknown flag %s%s", typedFlag, didYouMean(meant))
 }
 
-// describeFlag returns a flag as its help shows it.
-func describeFlag(flag *pflag.Flag) string {
+// helpLineOf returns a flag as its help shows it, on a line of its own below a remedy.
+func helpLineOf(flag *pflag.Flag) string {
 	placeholder, usage := pflag.UnquoteUsage(flag)
-	return strings.TrimSpace("--"+flag.Name+" "+placeholder) + ": " + usage
+	return "\n    " + strings.TrimSpace("--"+flag.Name+" "+placeholder) + "   " + usage
 }
 
 // missingValue refuses a flag that has no value, or an empty one.
 func missingValue(flag *pflag.Flag) error {
-	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write %s.", describeFlag(flag))
+	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write one after the flag:%s", helpLineOf(flag))
 }
 
 // invalidValue words the error of a flag's Set.

@@ -120,7 +120,7 @@ func counterpartOf(cmd *cobra.Command, name string) (remedy string) {
 	flags := cmd.Flags()
 	for _, row := range foreignFlags {
 		if flag := flags.Lookup(row.ours); flag != nil && slices.Contains(strings.Fields(row.theirs), name) {
-			return cmp.Or(row.remedy, "Use "+describeFlag(flag)+".")
+			return cmp.Or(row.remedy, "Use --"+flag.Name+" instead:"+helpLineOf(flag))
 		}
 	}
 

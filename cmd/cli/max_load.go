@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -95,7 +96,7 @@ func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
 
 	base, err := f.base(cmd, args)
 	if err != nil || base.Written().SLA == nil {
-		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", exampleSLOFlag)
+		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", example.SLOFlag)
 	}
 	return &emptyGridError{loadFlag: "--" + loadtest.Flag(loadKeyOf(&base.Written().Arrival))}
 }

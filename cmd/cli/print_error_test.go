@@ -41,6 +41,8 @@ func TestWrappingLeavesCommandsWhole(t *testing.T) {
 func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 	_, missing := os.Open("absent.csv")
 	_, missingFolder := os.Create("absent/new.csv")
+	_, misspelt := os.Open("testdata/scirpt")
+	_, beforeInit := os.Open("examples/gateway.csv")
 	_, folder := os.ReadFile("testdata")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -53,9 +55,12 @@ func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 	for err, want := range map[error]string{
 		fmt.Errorf("--trace: %w", missing): "--trace: absent.csv does not exist.",
 		missingFolder:                      "absent/new.csv cannot be opened, because its folder does not exist.",
-		also(missing, folder):              "absent.csv does not exist.\ntestdata is a folder, but a file is needed.",
-		usererr.Of(busy).Remedy("Wait."):   "the address " + address + " is already in use.\n  Wait.",
-		errors.New(missing.Error()):        missing.Error(),
+		misspelt:                           "testdata/scirpt does not exist.\n  Did you mean testdata/script?",
+		beforeInit: "examples/gateway.csv cannot be opened, because its folder does not exist.\n" +
+			"  To write the examples into this folder, run: reprise init",
+		also(missing, folder):            "absent.csv does not exist.\ntestdata is a folder, but a file is needed.",
+		usererr.Of(busy).Remedy("Wait."): "the address " + address + " is already in use.\n  Wait.",
+		errors.New(missing.Error()):      missing.Error(),
 	} {
 		expect.Equal(t, err.Error(), messageOf(err), want)
 	}

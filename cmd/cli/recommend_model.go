@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -64,7 +65,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	for _, name := range []string{"out", "deployment-out", "fail-on", "attain", "window", "vary", "space", "also", "borders", "policy"} {
 		if cmd.Flags().Changed(name) {
 			return usererr.Needs("--"+name, "traffic and an SLO").Because("a model alone is not enough to size a fleet").
-				Remedy("Remove --%s, or add both: --input 1000 --output 200 --rate 2 %s", name, exampleSLOFlag)
+				Remedy("Remove --%s, or add both: %s %s", name, example.TrafficFlags, example.SLOFlag)
 		}
 	}
 	b := f.question.Base

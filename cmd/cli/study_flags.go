@@ -74,9 +74,6 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 	})
 }
 
-// exampleSLOFlag is what remedies offer where an SLO is missing.
-const exampleSLOFlag = "--slo 'ttft<=2s,tpot<=50ms'"
-
 // addAttain adds --attain, which sets *share.
 func addAttain(cmd *cobra.Command, share *float64, of string) {
 	defer beginGroup(cmd, resultGroup)()

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/spelling"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -84,9 +86,9 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	case e.Path == "":
 		return usererr.New("the name of a file is empty")
 	case errors.Is(e, fs.ErrNotExist) && !exists(filepath.Dir(filepath.Clean(e.Path))):
-		return statement.Because("its folder does not exist")
+		return suggestPath(statement.Because("its folder does not exist"), e.Path)
 	case errors.Is(e, fs.ErrNotExist) && participle == "opened":
-		return usererr.New("%s does not exist", e.Path)
+		return suggestPath(usererr.New("%s does not exist", e.Path), e.Path)
 	case errors.Is(e, syscall.EISDIR):
 		return usererr.New("%s is a folder, but a file is needed", e.Path)
 	case errors.Is(e, syscall.ENOTDIR):
@@ -97,6 +99,28 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 		return statement.Because("there is no space left on the device")
 	}
 	return usererr.New("%w (%v)", statement, e.Err)
+}
+
+// suggestPath adds a remedy to the error of a missing file, if it is one of the examples or has a neighbour of a similar name.
+func suggestPath(missing *usererr.Error, path string) *usererr.Error {
+	path = filepath.Clean(path)
+	if strings.HasPrefix(filepath.ToSlash(path), "examples/") && !exists("examples") {
+		return missing.Remedy("To write the examples into this folder, run: reprise init")
+	}
+
+	folder, name := filepath.Split(path)
+	entries, _ := os.ReadDir(filepath.Clean(folder)) // an unreadable folder gives no hint
+	var neighbours []string
+	for _, entry := range entries {
+		if entry.Name() != name && !strings.HasPrefix(entry.Name(), ".") {
+			neighbours = append(neighbours, entry.Name())
+		}
+	}
+
+	if meant := spelling.Meant(name, neighbours); meant != "" {
+		return missing.Remedy("Did you mean %s?", human.Printable(folder+meant))
+	}
+	return missing
 }
 
 func plainListenError(e *net.OpError) *usererr.Error {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
@@ -174,7 +175,7 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 	for _, name := range []string{"input", "output", "rate"} {
 		if !flags.Changed(name) {
 			return nil, usererr.Needs("--cached", "--"+name).
-				Remedy("Give both lengths and the rate, such as --input 1000 --output 200 --rate 2.")
+				Remedy("Give both lengths and the rate, such as %s.", example.TrafficFlags)
 		}
 	}
 	share, percent := setting.UnitOf("cached").Parse(f.cached)

@@ -105,6 +105,7 @@ func explainUsage(root *cobra.Command, args []string, err error) error {
 
 	hasArguments := slices.ContainsFunc(commandArgs, func(arg string) bool { return arg != "--json" })
 	if use, ok := commonUses[commandName(cmd)]; ok && !hasArguments {
+		use.keepsRemedies = use.keepsRemedies || asksForJSON(root, args) // the problems in JSON have them anyway
 		return use.addTo(err)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/accuracy"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -21,7 +22,7 @@ type tableErrors struct {
 // leaveOut returns the leave-one-out errors of each --tables file.
 func (f *validateFlags) leaveOut() ([]tableErrors, error) {
 	if f.gpu == "" {
-		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").Remedy("Add it, such as --gpu h100-sxm.")
+		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").Remedy("Add it, such as --gpu %s.", example.GPU)
 	}
 	g, err := predict.GPU(f.gpu)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/text/spelling"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -287,7 +286,7 @@ func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string
 		if near := r.suggest(section, path, key); near != "" {
 			message = usererr.New("%w. Did you mean %s?", message, near)
 		}
-		help = r.keysRemedy(section, path, key)
+		help = r.keysRemedy(section, path)
 		message = message.Remedy("%s", help)
 	}
 
@@ -303,14 +302,11 @@ func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string
 	r.problems = append(r.problems, problem)
 }
 
-// A remedy lists up to maxListedKeys in full, and otherwise the numNearestKeys nearest.
-const (
-	maxListedKeys  = 9
-	numNearestKeys = 4
-)
+// A remedy lists up to maxListedKeys in full, and otherwise refers to the help.
+const maxListedKeys = 9
 
 // keysRemedy names the keys of a section for a message about an unknown one.
-func (r *Reading) keysRemedy(section reflect.Value, path, unknownKey string) string {
+func (r *Reading) keysRemedy(section reflect.Value, path string) string {
 	where := "at the top level"
 	if path != "" {
 		where = "in " + bracketed(path)
@@ -323,10 +319,11 @@ func (r *Reading) keysRemedy(section reflect.Value, path, unknownKey string) str
 	case r.Help == nil || len(all) <= maxListedKeys:
 		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(all))
 	}
-
-	nearest := spelling.NearestByBeginning(strings.ToLower(unknownKey), all)[:numNearestKeys]
-	return fmt.Sprintf("List the %d keys %s, such as %s: %s", len(all), where, usererr.And(nearest), r.Help(path))
+	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
 }
+
+// batchSizeNames are common words for max_num_seqs, which its spelling does not suggest.
+var batchSizeNames = []string{"batch", "batch_size", "max_batch", "max_batch_size"}
 
 // suggest finds the key of a flag of that name, a key of the same name in another section, or a similar key.
 func (r *Reading) suggest(section reflect.Value, path, key string) string {
@@ -345,6 +342,11 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	allKeys := walk(r.into, "")
 	if other := firstKeyNamed(allKeys, func(name string) bool { return name == key }); other != "" {
 		return other
+	}
+	if slices.Contains(batchSizeNames, strings.ReplaceAll(key, "-", "_")) && (path == "" || strings.HasSuffix(path, "engine")) {
+		if firstKeyNamed(allKeys, func(name string) bool { return name == "max_num_seqs" }) != "" {
+			return bracketed(join(cmp.Or(path, "engine"), "max_num_seqs"))
+		}
 	}
 	if near := setting.Meant(key, names(section)); near != "" {
 		return bracketed(join(path, near))

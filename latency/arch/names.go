@@ -98,7 +98,7 @@ func unknownModel(name string) *usererr.Error {
 		unknown = usererr.New("%w. Did you mean %s?", unknown, nearest[0])
 	}
 	if len(nearest) > 1 {
-		unknown = unknown.Remedy("Use that, or %s.", usererr.Or(nearest[1:]))
+		unknown = unknown.Remedy("The catalogue also has %s.", usererr.And(nearest[1:]))
 	}
 	return unknown.Remedy(listModels).
 		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")

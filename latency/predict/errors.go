@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -49,17 +50,17 @@ const (
 
 // missingGPU is the message for a model without a GPU.
 func missingGPU() *usererr.Error {
-	return usererr.Missing("GPU").Remedy("Add one, such as %s. To list them, run: reprise catalog gpus", gpuSetting.To("h100-sxm"))
+	return usererr.Missing("GPU").Remedy("Add one, such as %s. To list them, run: reprise catalog gpus", gpuSetting.To(example.GPU))
 }
 
 // missingModel is the message for a GPU without a model.
 func missingModel() *usererr.Error {
 	return usererr.Missing("model").
-		Remedy("Add one, such as %s. To list them, run: reprise catalog models", modelSetting.To("llama-3.1-8b"))
+		Remedy("Add one, such as %s. To list them, run: reprise catalog models", modelSetting.To(example.Model))
 }
 
 // needsHardware is the message for something that works only with a GPU and a model.
 func needsHardware(subject any) *usererr.Error {
 	return usererr.Needs(subject, "a GPU and a model").
-		Remedy("Add those that were measured, such as %s %s.", gpuSetting.To("h100-sxm"), modelSetting.To("llama-3.1-8b"))
+		Remedy("Add those that were measured, such as %s %s.", gpuSetting.To(example.GPU), modelSetting.To(example.Model))
 }

@@ -229,7 +229,8 @@ func choose(inputs []*trace.Input, asked string) (*Format, error) {
 		}
 	}
 	if chosen == nil {
-		return nil, usererr.New("the trace has %w", trace.ErrNoRequests).At(inputNames(inputs))
+		return nil, usererr.New("the trace has %w", trace.ErrNoRequests).At(inputNames(inputs)).
+			Remedy("Name a file that has a row for each request, or check the export that wrote this one.")
 	}
 	return chosen, nil
 }

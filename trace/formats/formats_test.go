@@ -75,7 +75,9 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 			messages = append(messages, strings.ReplaceAll(err.Error(), filepath.Dir(path)+"/", ""))
 		}
 	}
-	if messages = slices.Compact(messages); !slices.Equal(messages, []string{"a.jsonl: the trace has no requests."}) {
+	const want = "a.jsonl: the trace has no requests.\n" +
+		"  Name a file that has a row for each request, or check the export that wrote this one."
+	if messages = slices.Compact(messages); !slices.Equal(messages, []string{want}) {
 		t.Errorf("messages %q", messages)
 	}
 }
@@ -90,7 +92,7 @@ func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
 		{nil, formats.Options{}, "no trace file was given."},
 		{[]string{"a,b,c\n1,2,3\n"}, formats.Options{}, "a.jsonl: the file has no known format.\n" +
 			"  If this is a request log with token counts, say which column is which: --column input=FIELD --column output=FIELD\n" +
-			"  The file has the columns a,b,c.\n  List the known formats: reprise catalog formats"},
+			"  The file has these columns: a, b, c.\n  List the known formats: reprise catalog formats"},
 		{[]string{mooncake}, formats.Options{Sessions: true}, "sessions does not apply to the format mooncake.\n  Remove it."},
 		{[]string{`{"start":{"schema":"reprise.journal","version":1}}`}, formats.Options{}, "a.jsonl: the file holds the journal of a recorder, and cannot be read as a trace.\n" +
 			"  Make a trace of it with reprise record finish."},

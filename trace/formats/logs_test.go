@@ -172,8 +172,8 @@ var logs = []struct {
 		"model":"b","input_tokens":1000,"cache_read_tokens":900,"output_tokens":1`), want: "901/1 902/1 1900/1 1000/1 […] ! the rows of several models…"},
 	{name: "rounding proves nothing", rows: at("ts", `"isl":1020,"cached_tokens":1024,"osl":1`+"\n"+`"isl":2000,"cached_tokens":1024,"osl":1`), want: "…/1 2000/1 […] ! …but not in other rows"},
 
-	{name: "a refusal proposes the flags", rows: at("when", `"it":100,"ot":5,"n":{"x":1}`), want: "…--column time=when --column input=it --column output=ot\n  The file has the columns when…reprise catalog formats"},
-	{name: "a refusal of means proposes assumed traffic", rows: at("when", `"avg_it":100,"avg_ot":5`), want: "…give --input, --output and --rate.\n  The file has the columns when…reprise catalog formats"},
+	{name: "a refusal proposes the flags", rows: at("when", `"it":100,"ot":5,"n":{"x":1}`), want: "…--column time=when --column input=it --column output=ot\n  The file has these columns: when…reprise catalog formats"},
+	{name: "a refusal of means proposes assumed traffic", rows: at("when", `"avg_it":100,"avg_ot":5`), want: "…give --input, --output and --rate.\n  The file has these columns: when…reprise catalog formats"},
 	{name: "named columns", rows: at("when", `"it":100,"n":{"ot":5},"who":"a"`+"\n"+`"it":300,"n":{"ot":5,"ct":96},"who":"a"`),
 		o: Options{Columns: sheet.Columns{Time: "when", Input: "it", Output: "n.ot", Cached: "N.CT", Session: "who"}}, want: "100/5@a 300/5@a […(24 %)]"},
 	{name: "a name beats a known one", rows: at("ts", `"input_tokens":1,"real":100,"osl":5,"session_id":"x"`),

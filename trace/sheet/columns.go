@@ -291,15 +291,20 @@ func (c *columns) at(r role) int      { return c.fits[r][0] }
 func (c *columns) name(r role) string { return human.Printable(c.Names[c.at(r)]) }
 
 // list formats the column names for a message.
-func (c *columns) list() string {
+func (c *columns) list() string { return c.join(string(c.Separator)) }
+
+func (c *columns) join(separator string) string {
 	var names []string
 	for i, name := range c.Names {
 		if c.hasCells(i) {
 			names = append(names, name)
 		}
 	}
-	return reading.Brief(table.Shown(names), string(c.Separator))
+	return reading.Brief(table.Shown(names), separator)
 }
+
+// describe names the columns in a sentence.
+func (c *columns) describe() string { return "The file has these columns: " + c.join(", ") + "." }
 
 // Sniff reports whether head, the start of a file, is a table that names two of
 // arrival, input and output. Mooncake tables are excluded.
@@ -330,7 +335,7 @@ func (c *columns) check(at trace.Place, head []byte) error {
 			message := usererr.New("no column is known to hold the %s tokens", roleWords[r]).
 				Remedy("Say which column is which: %s", c.propose(head)).
 				Remedy("Or add a column named %s.", wanted[r]).
-				Remedy("The file has the columns %s.", c.list())
+				Remedy("%s", c.describe())
 			return at.Fault("", c.list(), "a column "+wanted[r]).Worded(message)
 		case len(fits) < 2 || c.exporter != general || c.rank(r, fits[0]) < 0 || c.origins[fits[0]] != c.origins[fits[1]]:
 		case c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):

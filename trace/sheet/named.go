@@ -2,7 +2,6 @@ package sheet
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -275,23 +274,30 @@ func Found(head []byte) string {
 	if slices.ContainsFunc(c.Names, meanColumn.MatchString) {
 		remedy += "\nIf its rows sum up many requests, leave out the file, and give --input, --output and --rate."
 	}
-	return fmt.Sprintf("\n%s\nThe file has the columns %s.", remedy, c.list())
+
+	remedy += "\n" + c.describe()
+	if !c.mayHaveTokenCounts(head) {
+		remedy += " If none holds token counts, add the columns input_tokens and output_tokens."
+	}
+	return "\n" + remedy
+}
+
+// mayHaveTokenCounts reports whether at least two columns begin with a whole number.
+func (c *columns) mayHaveTokenCounts(head []byte) bool {
+	numWhole := 0
+	for i, value := range c.firstValues(head) {
+		if _, isWhole := c.Whole(value, i); isWhole {
+			numWhole++
+		}
+	}
+	return numWhole >= 2
 }
 
 // Unknown returns the columns of a table whose arrival, input or output is not recognized, and the keys of [Columns]
 // that would name those. head is the start of the file.
 func Unknown(head []byte) (names, lacking []string) {
 	c := findColumns(head, &Options{}, nil)
-	if c == nil {
-		return nil, nil
-	}
-	counts := 0
-	for i, value := range c.firstValues(head) {
-		if _, whole := c.Whole(value, i); whole {
-			counts++
-		}
-	}
-	if counts < 2 { // no choice would make it a request log
+	if c == nil || !c.mayHaveTokenCounts(head) { // no choice would make it a request log
 		return nil, nil
 	}
 	for r := range roles {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -45,7 +46,7 @@ func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 			lacking = AlsoLacking(log)
 		}
 		return nil, usererr.New("no GPU was given, and the server's log does not name it").OfFlag("--gpu").
-			Remedy("Add the server's GPU, such as --gpu h100%s.", lacking)
+			Remedy("Add the server's GPU, such as --gpu %s%s.", example.GPU, lacking)
 	case c.Latency.ModelName == "" && log.Model() == "":
 		return nil, usererr.New("%s lacks the start-up line with the server's arguments", log.Name).OfFlag("--model").
 			Remedy("Describe the server with --server-command or --deployment, or at least add --model.")

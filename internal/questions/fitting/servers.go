@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -63,7 +64,7 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	hasOwnPools := written.Cluster.Buckets != nil || written.Cluster.Prefill != nil
 	if !namesHardware && !hasOwnPools {
 		return nil, usererr.New("the model and the GPU of the measured servers were not given").
-			Remedy("Add them, such as --model llama-3.1-8b --gpu h100. --server-command or --config can also describe the servers.")
+			Remedy("Add them, such as %s. --server-command or --config can also describe the servers.", example.HardwareFlags)
 	}
 	point, err := base.Resolve()
 	if err != nil {

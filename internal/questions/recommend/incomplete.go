@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -52,16 +53,16 @@ func checkComplete(q *Question) error {
 	isOnePool := !space.HasOwnPools(q.Base)
 	hasLoad := hasLog || q.Base.Mentions("arrival") || q.Base.Mentions("limits")
 	lacksLoad := !hasLoad && !q.Frontier
-	require(isOnePool && !q.Base.Mentions("latency"), "a model", "--model llama-3.1-8b --gpu h100-sxm")
-	require(isOnePool && space.IsRoofline(q.Base) && c.Latency.GPU == "", "a GPU", "--gpu h100-sxm")
+	require(isOnePool && !q.Base.Mentions("latency"), "a model", example.HardwareFlags)
+	require(isOnePool && space.IsRoofline(q.Base) && c.Latency.GPU == "", "a GPU", "--gpu "+example.GPU)
 
 	if e.lacksTraffic && lacksLoad {
-		require(true, "traffic", "--input 1000 --output 200 --rate 2")
+		require(true, "traffic", example.TrafficFlags)
 	} else {
 		require(lacksInput, "the mean prompt length", "--input 1000")
 		require(lacksOutput, "the mean output length", "--output 200")
 		require(lacksLoad, "a load", "--rate 2")
 	}
-	require(lacksSLO, "an SLO", "--slo 'ttft<=2s,tpot<=50ms'")
+	require(lacksSLO, "an SLO", example.SLOFlag)
 	return &e
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -29,7 +30,7 @@ const mostLines = 15
 func Lines(r *study.Recommendation, width int) []string {
 	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
 	table, footnote := tableOf(r)
-	flags := "--input 1000 --output 200 --rate 2 --slo 'ttft<=2s,tpot<=50ms'"
+	flags := example.TrafficFlags + " " + example.SLOFlag
 	if len(r.Smallest) > 1 {
 		flags = "--gpu NAME " + flags
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -59,7 +60,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
 			refusal.GPUs = []string{b.Written().Latency.GPU} // the user may have named none
 		}
-		return nil, cmp.Or[error](err, usererr.Missing("model").Remedy("Add one, such as --model llama-3.1-8b."))
+		return nil, cmp.Or[error](err, usererr.Missing("model").Remedy("Add one, such as --model %s.", example.Model))
 	}
 	b = withContext(b, r.Size.Context)
 	for _, gpu := range gpus {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
@@ -147,7 +148,7 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 	axis := &g[len(g)-1]
 	if closedLoop := CountsSlots(axis.Name) || mode == workload.ModeConcurrency; closedLoop && target.SLA == nil {
 		return atAxis(axis, usererr.Needs("max", "an SLO").Because("users wait for a slow fleet, so any number of them would fit").
-			Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'."))
+			Remedy(example.AddSLO))
 	}
 	return nil
 }

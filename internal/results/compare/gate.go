@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -59,7 +60,7 @@ func (g Gate) CheckLive(hasTargets bool) error {
 		return usererr.New("%s cannot be checked in a replay, because only simulations have a cost", g.Key).
 			Remedy("Remove that limit, or check another figure, such as output_throughput=5%%.")
 	case (g.Key == attainment || g.Key == goodput) && !hasTargets:
-		return usererr.Needs(g.Key, "an SLO").Remedy("Add one, such as --slo 'ttft<=2s,tpot<=50ms'.")
+		return usererr.Needs(g.Key, "an SLO").Remedy(example.AddSLO)
 	}
 	return nil
 }

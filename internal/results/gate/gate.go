@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -19,15 +20,15 @@ var termForm = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d+\.?\d*|\
 
 var operators = strings.NewReplacer("≤", "<=", "≥", ">=")
 
-// terms splits a list. example is shown if a part is not a comparison.
-func terms(list, example string) ([]term, error) {
+// terms splits a list. validList is shown if a part is not a comparison.
+func terms(list, validList string) ([]term, error) {
 	var all []term
 	for text := range strings.SplitSeq(operators.Replace(list), ",") {
 		text = strings.TrimSpace(text)
 		m := termForm.FindStringSubmatch(strings.ToLower(text))
 		if m == nil {
 			return nil, usererr.New("%q is not a comparison of a name with a limit", text).
-				Remedy("Write it like '%s', in quotes so that the shell keeps < and >.", example)
+				Remedy("Write it like '%s', in quotes so that the shell keeps < and >.", validList)
 		}
 		all = append(all, term{text, m[1], m[2], m[3], m[4]})
 	}
@@ -76,12 +77,22 @@ func CutClass(target string) (class, rest string) {
 	return "", target
 }
 
+// bareTime matches a limit without a name, and captures its time.
+var bareTime = regexp.MustCompile(`^(?:<=?)? *(\d*\.?\d+ *(?:[uµm]?s|m|min|h)?)$`)
+
 const percentileRemedy = "To check a percentile of the result, use --fail-on."
 
 // ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, or a factor, keyed as in the sla
 // section. vLLM's spelling "ttft:800" works too.
 func ParseSLO(list string) (map[string]*float64, error) {
-	all, err := terms(list, "ttft<=800ms,tpot<=40ms")
+	for target := range strings.SplitSeq(operators.Replace(list), ",") {
+		if m := bareTime.FindStringSubmatch(strings.TrimSpace(target)); m != nil {
+			return nil, usererr.New("%q does not say which latency it limits", m[0]).
+				Remedy("Write 'ttft<=%[1]s' for the first token, 'tpot<=%[1]s' for each further one, or 'e2e<=%[1]s' for the whole request.", m[1])
+		}
+	}
+
+	all, err := terms(list, example.SLO)
 	if err != nil {
 		return nil, err
 	}

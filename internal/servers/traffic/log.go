@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
@@ -17,7 +18,7 @@ import (
 // refuseLog says why the traffic cannot be rebuilt from an engine's log.
 func refuseLog(reason string) error {
 	return usererr.New("%s", reason).
-		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: --input 1000 --output 200 --rate 2")
+		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: %s", example.TrafficFlags)
 }
 
 const wantNames = "start each line with its server's name"

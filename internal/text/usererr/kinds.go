@@ -43,7 +43,7 @@ const (
 func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	statement := fmt.Sprintf("unknown %s %q", noun, name)
 	lowerName := strings.ToLower(name)
-	if meant := spelling.Meant(lowerName, knownNames); meant != "" && meant != name {
+	if meant := meantName(lowerName, knownNames); meant != "" && meant != name {
 		statement += fmt.Sprintf(". Did you mean %s?", meant)
 	}
 
@@ -62,6 +62,22 @@ func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	nearest := Or(spelling.NearestByBeginning(lowerName, knownNames)[:numNearestNames])
 	e = e.asKind(subject, "a known %s, such as %s", noun, nearest)
 	return e.Remedy("Use one of the %d known names, such as %s.", len(knownNames), nearest)
+}
+
+// meantName returns the only name whose first word was typed, however short that is, or else a name of similar spelling.
+func meantName(typed string, knownNames []string) string {
+	var completions []string
+	for _, name := range knownNames {
+		if strings.HasPrefix(name, typed+"_") || strings.HasPrefix(name, typed+"-") {
+			completions = append(completions, name)
+		}
+	}
+
+	meant := spelling.Meant(typed, knownNames)
+	if len(completions) == 1 && meant != typed {
+		return completions[0]
+	}
+	return meant
 }
 
 // asKind records the flag at fault and what would have been right.

@@ -34,6 +34,10 @@ func TestEachKindHasItsSentence(t *testing.T) {
 			"--engine: unknown engine \"SGLan\". Did you mean sglang?\n  Use vllm, sglang or trtllm.", "--engine", "vllm, sglang or trtllm",
 		},
 		{
+			Unknown("", "router", "kv", []string{"random", "kv_router"}),
+			"unknown router \"kv\". Did you mean kv_router?\n  Use random or kv_router.", "", "random or kv_router",
+		},
+		{
 			Unknown("", "GPU", "h900", gpus),
 			"unknown GPU \"h900\".\n  Use one of the 10 known names, such as h100-nvl, h100-sxm, h200-sxm or h800-sxm.",
 			"", "a known GPU, such as h100-nvl, h100-sxm, h200-sxm or h800-sxm",

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -35,7 +36,7 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	like := config.Like(&report.Server)
 	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
 		return usererr.New("no GPU was given, and the server does not report it").
-			Remedy("Add the server's GPU, such as --gpu h100.")
+			Remedy("Add the server's GPU, such as --gpu %s.", example.GPU)
 	} else if cmp.Or(l.ModelName, like[tunable.Model]) == "" {
 		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
 		return usererr.New("the server's model %q is not in the catalogue", checkpoint).Remedy(fitting.AddModel)
