@@ -184,6 +184,9 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 	}
 	s.Expected = m.Expect(longest, 0, 0)
 	d, err := f.resolve(loader)
+	if settingErr, ok := errors.AsType[*setting.Error](err); ok { // unlike byFlag, this leaves the key for JSON
+		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name { return nameByFlag(cmd.Flags(), key) })
+	}
 	if err != nil {
 		return err
 	}

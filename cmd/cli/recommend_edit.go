@@ -70,7 +70,7 @@ func (e *editedFile) check(cmd *cobra.Command, f *runFlags) error {
 	case exists && !info.Mode().IsRegular():
 		return usererr.New("--deployment-out %s is not a regular file", e.path).Remedy("Choose another name.")
 	case exists && !f.overwrite && !e.isOwn():
-		return usererr.New("the file %s already exists, and is not as a search has left it", e.path).
+		return usererr.New("the file %s already exists, and was edited or is not from reprise recommend", e.path).
 			Remedy("Choose another --deployment-out, or add --overwrite.")
 	}
 

@@ -38,11 +38,11 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 	}
 	shares, err := readShares(x, e.Profile, cmp.Or(e.Recorded(), x.Curve(d.Routing)))
 	if err != nil {
-		return settingError("experts.profile", e.Profile, err)
+		return settingError("experts.profile", e.Profile, inFile(e.Profile, err))
 	}
 	use, err := readShares(x, e.PlacementProfile, shares)
 	if err != nil {
-		return settingError("experts.placement_profile", e.PlacementProfile, err)
+		return settingError("experts.placement_profile", e.PlacementProfile, inFile(e.PlacementProfile, err))
 	}
 	var file struct {
 		Layers []work.LayerPlacement `json:"layers"`
@@ -56,7 +56,7 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 		d.Placement, err = x.Place(file.Layers, ranks, shares)
 	}
 	if err != nil {
-		return settingError("experts.placement", e.Placement, err)
+		return settingError("experts.placement", e.Placement, inFile(e.Placement, err))
 	}
 	d.Placement.About, d.Placement.Host = aboutExperts(e, d.Routing), cmp.Or(e.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
@@ -92,6 +92,9 @@ func readShares(x work.Mixture, path string, others *latency.RoutingProfile) (*l
 	}
 	return x.Probabilities(&s)
 }
+
+// inFile puts the name of a file, if there is one, before an error about its contents.
+func inFile(path string, err error) error { return usererr.Of(err).At(path) }
 
 // nullInList matches null array elements, which encoding/json silently reads as 0.
 var nullInList = regexp.MustCompile(`[\[,]\s*null`)

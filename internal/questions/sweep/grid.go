@@ -172,7 +172,7 @@ func (g Grid) checkAxisName(i int) error {
 		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
 			Remedy("Choose another name.")
 	case slices.Index(g.Names(), axis.Name) < i:
-		return usererr.New("%s is varied twice", subjectOf(axis)).At(axis.At).Remedy(varyOnce)
+		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnce)
 	}
 	return nil
 }
