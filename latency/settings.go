@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -129,7 +130,7 @@ func (s Settings) unusedKey(key string) *usererr.Error {
 		return unused.Remedy("Remove the setting.")
 	case lacksHardware && slices.Contains(users, "roofline"):
 		return unused.Remedy("Name a GPU and a model, such as %s %s, or remove the setting.",
-			usererr.Sibling("gpu").To("h100-sxm"), usererr.Sibling("model_name").To("llama-3.1-8b"))
+			usererr.Sibling("gpu").To(example.GPU), usererr.Sibling("model_name").To(example.Model))
 	}
 	return unused.Remedy("Remove the setting, or set %s to %s.", usererr.Sibling("model"), usererr.Or(users))
 }

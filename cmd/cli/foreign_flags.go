@@ -21,7 +21,7 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{ours: "limit", theirs: "num-prompts num-requests request-count"},
 	{ours: "tasks", theirs: "num-prompts num-requests request-count conversation-num num-conversations num-sessions num-dataset-entries"},
 	{ours: "arrival", theirs: "arrival-pattern request-rate-mode"},
-	{"cv", "burstiness vllm-burstiness arrival-smoothness", "Use --arrival gamma with --cv 1/sqrt(VALUE), or with --set arrival.smoothness=VALUE."},
+	{"cv", "burstiness vllm-burstiness arrival-smoothness", "Give its value to arrival.smoothness, as in --arrival gamma --set arrival.smoothness=0.5"},
 	{ours: "speedup", theirs: "arrival-speedup-ratio synthesis-speedup-ratio replay-speedup"},
 	{"speedup", "fixed-schedule self-timed", "Remove it: a trace runs at its recorded times, unless you set another load."},
 	{"think", turnDelayFlags, "Use --think fixed:MS, such as --think fixed:2000."},

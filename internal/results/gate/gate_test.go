@@ -113,3 +113,13 @@ func TestTheConditionSLOHoldsUnlessMeetsIsTrue(t *testing.T) {
 		}
 	}
 }
+
+func TestALimitWithoutALatencyIsOfferedForEach(t *testing.T) {
+	for list, limit := range map[string]string{"2s": "2s", "<= 500": "500", "ttft<=2s, 50ms": "50ms"} {
+		_, err := ParseSLO(list)
+		message := fmt.Sprint(err)
+		if !strings.Contains(message, "does not say which latency") || !strings.Contains(message, "'tpot<="+limit+"'") {
+			t.Errorf("%s: %s", list, message)
+		}
+	}
+}

@@ -137,7 +137,8 @@ func (t *Traffic) checkLengthsAgree() error {
 		tooLong := usererr.New("%s and %s add up to %s tokens (%s + %s), but the context length is %s",
 			usererr.This, usererr.Sibling("output"),
 			human.Count(t.Input+t.Output), human.Count(t.Input), human.Count(t.Output), human.Count(float64(t.Context))).
-			Remedy("Shorten them, or raise %s if the model allows a longer context.", usererr.Key("engine.max_model_len"))
+			Remedy("Shorten them, or choose a model with a longer context. If you have lowered %s, raise it.",
+				usererr.Key("engine.max_model_len"))
 		return invalid.Setting("input", t.Input, tooLong)
 	}
 	return nil
