@@ -47,10 +47,11 @@ func TestACommandThatNeedsArgumentsShowsItsCommonestUse(t *testing.T) {
 	expect.Equal(t, "commands that need arguments", numRefused, len(commonUses))
 }
 
+var isListening = regexp.MustCompile(`^reprise: (?:serving|recording|playing) .*?(http://[\d.:]+)`)
+
 func TestTheCommonestUsesRunAfterInit(t *testing.T) {
 	slow.Skip(t)
 	dir := t.TempDir()
-	isListening := regexp.MustCompile(`^reprise: (?:serving|recording|playing) .*?(http://[\d.:]+)`)
 
 	// start runs a command to its end, or until it listens at the returned URL.
 	start := func(line string) (url string) {

@@ -26,15 +26,19 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		UpdateScripts:       os.Getenv("REPRISE_UPDATE_SCRIPTS") != "",
 		Setup:               setUpScript,
-		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "server": servers, "await-bytes": awaitBytes, "await-reader": awaitReader},
+		Cmds:                scriptCommands,
 	})
+}
+
+var scriptCommands = map[string]func(*testscript.TestScript, bool, []string){
+	"exits": exits, "transcript": transcript, "server": servers, "hub": mockHub, "await-bytes": awaitBytes, "await-reader": awaitReader,
 }
 
 // slowScripts are those that "make test" leaves out. The others still run the main path of each command.
 var slowScripts = []string{
 	"again", "assumed", "benchmark-failures", "buckets-rules", "classes", "commands", "context_parallel", "deciding", "deployment", "desktop",
 	"does-it-fit", "engine-log", "findings", "firm", "fit-experts", "fit-log", "fit-requests", "fit-target", "fit-terms", "flag_names",
-	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "max-load", "moe",
+	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "max-load", "mistakes", "moe",
 	"normal", "num-prompts", "old_image", "one-verdict", "one-workload", "own-files", "own-words", "policy", "policy-queue", "pools", "profile", "ranges",
 	"rebuilt", "recipes", "refusals", "replay-against", "same-work", "screen-length", "screen-rows", "seeds", "server-defaults", "servers-own",
 	"sglang-hybrid", "short-requests", "sizes", "standing_queue", "sweep", "sweep_live", "tasks", "threads", "tiers", "trace-agents", "ui_confined", "users",
@@ -56,17 +60,19 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND...")
 	}
-	code := 0
-	var ended *exec.ExitError
-	switch err := ts.Exec(args[1], args[2:]...); {
-	case errors.As(err, &ended):
-		code = ended.ExitCode()
-	case err != nil:
-		ts.Fatalf("%v", err)
-	}
-	if strconv.Itoa(code) != args[0] {
+	if code := exitCodeOf(ts, args[1:]); strconv.Itoa(code) != args[0] {
 		ts.Fatalf("exit code %d, want %s", code, args[0])
 	}
+}
+
+// exitCodeOf runs a command in a script.
+func exitCodeOf(ts *testscript.TestScript, command []string) int {
+	err := ts.Exec(command[0], command[1:]...)
+	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
+		return ended.ExitCode()
+	}
+	ts.Check(err)
+	return 0
 }
 
 // withExamples puts the examples where a checkout has them, and lets Python find its package.
