@@ -220,3 +220,14 @@ func TestWhatIsNotReadOfDynamoIsRefusedWithItsCounterpart(t *testing.T) {
 	_, err = LoadBase(Sources{Set: []string{"cluster.prefill.engine.num_g2_blocks=9"}})
 	expect.Says(t, "an engine argument", err, "Did you mean cluster.cache.l1_blocks?")
 }
+
+func TestAWordForTheBatchSizeSuggestsMaxNumSeqs(t *testing.T) {
+	for typed, meant := range map[string]string{
+		"batch":                           "engine.max_num_seqs",
+		"engine.batch-size":               "engine.max_num_seqs",
+		"cluster.decode.engine.max_batch": "cluster.decode.engine.max_num_seqs",
+	} {
+		_, err := LoadBase(Sources{Set: []string{typed + "=8"}})
+		expect.Says(t, typed, err, "Did you mean "+meant+"?")
+	}
+}

@@ -334,14 +334,3 @@ func FuzzLoad(f *testing.F) {
 		}
 	})
 }
-
-func TestAWordForTheBatchSizeSuggestsMaxNumSeqs(t *testing.T) {
-	for typed, meant := range map[string]string{
-		"batch":                           "engine.max_num_seqs",
-		"engine.batch-size":               "engine.max_num_seqs",
-		"cluster.decode.engine.max_batch": "cluster.decode.engine.max_num_seqs",
-	} {
-		_, err := LoadBase(Sources{Set: []string{typed + "=8"}})
-		expect.Says(t, typed, err, "Did you mean "+meant+"?")
-	}
-}
