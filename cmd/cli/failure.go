@@ -78,6 +78,7 @@ func failureOf(err error, code int) study.Failure {
 		f.Shortage = shortageOf(short)
 		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
 			f.Shortage.Layout = smallest.Layout(fleet.base, fleet.longestRequest)
+			f.Shortage.Starts = fleet.startingFits
 		}
 	}
 	return f
@@ -88,6 +89,7 @@ type fleetShortage struct {
 	error
 	base           *config.Base
 	longestRequest int
+	startingFits   []study.Fit
 }
 
 func (e *fleetShortage) Unwrap() error { return e.error }
@@ -95,10 +97,13 @@ func (e *fleetShortage) Unwrap() error { return e.error }
 // withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
 func withLayout(err error, lab *sweep.Lab, base *config.Base, grid sweep.Grid) error {
 	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
-	if variesFleet || !errors.As(err, new(*capacity.Shortage)) {
+	short, lacksMemory := errors.AsType[*capacity.Shortage](err)
+	if variesFleet || !lacksMemory {
 		return err
 	}
-	return &fleetShortage{err, base, space.LongestCall(lab, base, grid)}
+
+	startingFits := space.StartingFits(lab, base, grid, shortageOf(short).Fits)
+	return &fleetShortage{err, base, space.LongestCall(lab, base, grid), startingFits}
 }
 
 // addRemedies says in a sweep what would help servers that do not start, or that reject requests.

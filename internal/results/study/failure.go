@@ -41,6 +41,9 @@ type Shortage struct {
 	Fits   []Fit          `json:"fits"`
 	// Layout is the smallest that also holds the stated context, or else the longest request. Only a sweep of one fleet looks for it.
 	Layout *Instance `json:"layout,omitempty"`
+	// Starts lists the settings with which the servers also start and hold the longest request, perhaps with lowered
+	// defaults. Likewise, only such a sweep looks for them.
+	Starts []Fit `json:"starts,omitempty"`
 }
 
 // Fit is a setting that alone makes a model fit.

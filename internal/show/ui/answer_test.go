@@ -101,14 +101,14 @@ func sets(markup string) (all []url.Values) {
 	return all
 }
 
-func TestARefusalMarksItsFieldAndAShortageOffersWhatFits(t *testing.T) {
+func TestARefusalMarksItsFieldAndAShortageOffersWhatStarts(t *testing.T) {
 	got := open(t, replying(`{"schema":"reprise.error","message":"Too many.","problems":[{"key":"engine.dp_size"},{"key":"arrival.rate"}]}`)).post("/answer")
 	wantIn(t, got["result-a"], "Too many.", `data-faulty="a.dp"`, `data-faulty="load"`)
-	got = open(t, replying(`{"schema":"reprise.error","shortage":{"excess":60.6e9,"fits":[
+	got = open(t, replying(`{"schema":"reprise.error","shortage":{"excess":60.6e9,"fits":[{"key":"latency.weights","value":"fp8"}],"starts":[
 		{"key":"engine.tensor_parallel_size","value":2,"gpus":2},{"key":"latency.weights","value":"int4"}]}}`)).post("/answer")
 	wantIn(t, visible(got["result-a"]), "Does not fit", "too much 60.6", "Use 2 GPUs")
 	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.tp:[2]] map[a.weights:[int4]]]")
-	got = open(t, replying(`{"schema":"reprise.error","shortage":{"fits":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
+	got = open(t, replying(`{"schema":"reprise.error","shortage":{"starts":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
 		"layout":{"gpus":16,"settings":{"engine.tensor_parallel_size":8,"latency.pipeline_parallel_size":2}}}}`)).post("/answer")
 	wantIn(t, visible(got["result-a"]), "Use 16 GPUs")
 	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.pp:[2] a.tp:[8]]]")

@@ -269,16 +269,15 @@ func (u *setup) offerLayout(in *study.Instance) g.Node {
 	return setter(human.Join(" as ", "Use "+human.Plural(in.GPUs, "GPU"), in.Layout), set)
 }
 
-// shortage says by how much the model is too large, and offers each change that makes it fit.
+// shortage says by how much the model is too large, and offers each change with which the server starts.
 func (u *setup) shortage(q *question, s *study.Shortage) g.Node {
 	var offers g.Group
-	for _, fit := range s.Fits {
+	if s.Layout != nil {
+		offers = append(offers, u.offerLayout(s.Layout))
+	}
+	for _, fit := range s.Starts {
 		f, ok := setupField(fit.Key)
-		if !ok {
-			continue
-		}
-		if f.name == tpField.name && s.Layout != nil { // more GPUs that hold only the weights may not start
-			offers = append(offers, u.offerLayout(s.Layout))
+		if !ok || (f.name == tpField.name && s.Layout != nil) {
 			continue
 		}
 		value := gjson.ParseBytes(fit.Value).String()
@@ -292,6 +291,6 @@ func (u *setup) shortage(q *question, s *study.Shortage) g.Node {
 		h.P(g.Textf("%s needs %s on each GPU, and may use %s.", q.modelOf(u.letter, s.Model), gigabytes(s.Needs), gigabytes(s.Memory.Usable))),
 		memory.Bar(),
 		h.Div(h.Class("actions"), offers),
-		g.If(offers == nil, hint("No single change makes it fit. Try a larger GPU, or more GPUs and smaller weights together.")),
+		g.If(offers == nil, hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together.")),
 	}
 }

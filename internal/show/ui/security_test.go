@@ -286,7 +286,7 @@ func TestTextStaysText(t *testing.T) {
 	quoted := fmt.Sprintf("%q", markup)
 	for _, answer := range []string{
 		`{"schema":"reprise.error","message":` + quoted + `}`,
-		`{"schema":"reprise.error","shortage":{"model":` + quoted + `,"fits":[{"key":"latency.weights","value":` + quoted + `}]}}`,
+		`{"schema":"reprise.error","shortage":{"model":` + quoted + `,"starts":[{"key":"latency.weights","value":` + quoted + `}]}}`,
 		strings.NewReplacer(`"llama-3.1-70b"`, quoted, `"A caution."`, quoted).Replace(swept(4, true)),
 		`{"best":{"system":` + quoted + `}}`,
 	} {

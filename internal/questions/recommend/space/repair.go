@@ -104,6 +104,30 @@ func Repairs(lab *sweep.Lab, base *config.Base, g sweep.Grid) []study.Repair {
 	return s.repair(s.Fixed, metrics.Aggregated).repairs
 }
 
+// StartingFits returns the fits with which the servers of a sweep also start and hold its longest call, after any
+// [Repairs]. If the smaller weights of a fit do not start, it tries int4.
+func StartingFits(lab *sweep.Lab, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
+	s := scopeOfSweep(lab, base, g)
+	if s == nil {
+		return nil
+	}
+
+	starts := func(fit study.Fit) bool {
+		changed, err := s.Fixed.With(keys.Assign("--set", fit.Key, string(fit.Value)))
+		return err == nil && s.repair(changed, metrics.Aggregated).err == nil
+	}
+	int4 := study.Fit{Key: tunable.Weights, Value: study.Literal("int4")}
+
+	for _, fit := range fits {
+		if starts(fit) {
+			starting = append(starting, fit)
+		} else if fit.Key == tunable.Weights && starts(int4) {
+			starting = append(starting, int4)
+		}
+	}
+	return starting
+}
+
 // LongestCall is [Traffic.LongestCall] for a sweep whose trace was opened. It is 0 if the sweep varies more than the load.
 func LongestCall(lab *sweep.Lab, base *config.Base, g sweep.Grid) int {
 	s := scopeOfSweep(lab, base, g)
