@@ -24,12 +24,15 @@ var (
 	placeholder = regexp.MustCompile(`^[A-Z][A-Z0-9_/-]*(\.json)?$|…`)
 	// remedyStart matches an indented line that begins a sentence, and so does not continue a command.
 	remedyStart = regexp.MustCompile(`\n +((?:A|[A-Z][a-z]+)[ ,:])`)
+	// problemStart matches the next problem of a list, which is indented less than the remedy above it.
+	problemStart = regexp.MustCompile(`(\n {4}.*\n) {2}(\S)`)
 	// filled matches the placeholders for which the test has a value.
 	filled = regexp.MustCompile(`--target URL|--out (DIR|NEW)`)
 )
 
 // adviceOn returns the commands on a screen. isOperand tells a plain word that names a file from the sentence around it.
 func adviceOn(screen string, isOperand func(string) bool) (found []advised) {
+	screen = problemStart.ReplaceAllString(screen, "$1$2")
 	screen = remedyStart.ReplaceAllString(screen, "\n$1")
 	for line := range strings.Lines(indented.ReplaceAllString(screen, " ")) {
 		for _, rest := range mention.Split(line, -1)[1:] {
@@ -112,6 +115,7 @@ func TestCommandsAreToldFromTheirSentences(t *testing.T) {
 		"reprise explain RUN REQUEST shows a decision":          "reprise explain RUN REQUEST|has a placeholder",
 		"reprise simulate run with the same --policy":           "reprise simulate run|goes on in words",
 		"  Run: reprise catalog models\n  Or give a file.":      "reprise catalog models|",
+		"\n    Run: reprise catalog gpus\n  a.yaml:3:5: no":     "reprise catalog gpus|",
 		"run: reprise catalog add acme/Tiny":                    "reprise catalog add acme/Tiny|needs another host",
 	} {
 		var got string
