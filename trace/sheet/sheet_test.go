@@ -58,7 +58,7 @@ func TestDatesAreExactHoweverATableIsSaved(t *testing.T) {
 	if got := describe(t, zoned); got != "0 374/44; 100 396/109" {
 		t.Error(got)
 	}
-	const lacksOutput = "t0.csv:1: no column is known to hold the output tokens*GeneratedTokens, *TIMESTAMP,ContextTokens"
+	const lacksOutput = "t0.csv:1: no column is known to hold the output tokens*GeneratedTokens, *TIMESTAMP, ContextTokens"
 	expect.Says(t, "no output", describe(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"), lacksOutput)
 }
 
