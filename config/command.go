@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
@@ -91,7 +92,7 @@ func (s servers) stored() *rundir.ServerCommand {
 func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
 	var stored storedServers
 	if record != nil && record.Servers != nil {
-		err = json.Unmarshal(record.Servers, &stored)
+		err = jsonfield.UnmarshalText(record.Servers, &stored)
 	}
 	t.command = record
 	t.fleet = stored.Fleet
@@ -123,23 +124,27 @@ func (b *Base) Fleet() *fleetcmd.Fleet { return b.c.serverText.fleet }
 // apply sets the keys that a server's command line or a deployment stands for. It runs before
 // the other arguments, which override it.
 func (s servers) apply(given *Sources) error {
-	flag, apply := commandFlag, s.applyCommand
 	switch deployed := len(given.Deployments) > 0; {
 	case deployed && given.ServerCommand != "":
 		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).Because("both describe the servers").
 			Remedy("Remove one of them.")
 	case deployed:
-		flag, apply = deploymentFlag, s.applyDeployment
+		return s.applyDeployment(given)
 	case given.Workload != "":
 		return usererr.Needs("--workload", deploymentFlag).Because("it names one of the servers in that file").
 			Remedy("Add %s FILE, or remove --workload. A trace file needs no flag.", deploymentFlag)
 	case given.ServerCommand == "":
 		return nil
 	}
-	if err := apply(given); err != nil {
-		return fmt.Errorf("%s: %w", flag, err)
+	return afterFlag(commandFlag, s.applyCommand(given))
+}
+
+// afterFlag puts a flag before an error, unless that is nil. An error that begins with FILE:LINE needs none.
+func afterFlag(flag string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%s: %w", flag, err)
 }
 
 func (s servers) applyCommand(given *Sources) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
@@ -122,7 +123,7 @@ func (c *Config) correctionPaths() map[string]string {
 func (c *Config) readCorrection(path string) *description {
 	var stored storedDescription
 	d := &description{name: filepath.Base(path)}
-	err := json.Unmarshal(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
+	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
 	err = cmp.Or(err, d.text.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {

@@ -35,11 +35,11 @@ func (s servers) applyDeployment(given *Sources) error {
 	var files []manifest.File
 	for _, path := range given.Deployments {
 		if enginelog.Is(input.Peek(path)) {
-			return s.applyLog(given, path)
+			return afterFlag(deploymentFlag, s.applyLog(given, path))
 		}
 		f, err := manifest.Open(path)
 		if err != nil {
-			return err
+			return afterFlag(deploymentFlag, err)
 		}
 		files = append(files, f)
 	}
@@ -52,9 +52,9 @@ func (s servers) applyDeployment(given *Sources) error {
 			if manifest.PlannerProgram.Match(files[0].Text) {
 				r.note(scalingKey, "The script starts Dynamo's Planner, but this run has a fixed number of servers: %s.", describeScaling)
 			}
-			return r.apply()
+			return afterFlag(deploymentFlag, r.apply())
 		case filepath.Ext(files[0].Name) == ".sh":
-			err = fmt.Errorf("%s: %w", files[0].Name, notScript)
+			return afterFlag(deploymentFlag, fmt.Errorf("%s: %w", files[0].Name, notScript))
 		}
 	}
 	if err != nil {

@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
@@ -77,7 +79,9 @@ func (s *Speculative) seed() uint64 {
 
 func (s *Speculative) validate() error {
 	var p setting.Problems
-	invalid.CheckName(&p, "method", "method", s.Method, "ngram", "eagle", "mtp", "dflash", "dspark")
+	if methods := []string{"ngram", "eagle", "mtp", "dflash", "dspark"}; !slices.Contains(methods, s.Method) {
+		p.Add(invalid.Setting("method", cmp.Or(s.Method, "not set"), invalid.NotAmong("method", s.Method, methods...)))
+	}
 	checkCount(&p, "num_speculative_tokens", s.NumTokens, maxDrafts)
 	s.checkRates(&p, "acceptance", s.Acceptance.Rates)
 	s.checkRates(&p, "fallback_acceptance", s.Fallback)

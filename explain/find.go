@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
@@ -76,8 +77,8 @@ func Find(dir, request string) (*Story, error) {
 		s.unlogged = true
 	}
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
-	if err := json.Unmarshal(run.Info.Config, &s.settings); err != nil {
-		return nil, usererr.New("the run's config cannot be read: %w", err).At(filepath.Join(dir, rundir.InfoFile))
+	if err := jsonfield.UnmarshalText(run.Info.Config, &s.settings); err != nil {
+		return nil, usererr.New("the run's config cannot be read, because %w", err).At(filepath.Join(dir, rundir.InfoFile))
 	}
 	if s.unlogged {
 		return s, nil
@@ -182,7 +183,7 @@ func search(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, err
 			return false, nil
 		}
 		*d = routing.Decision{}
-		return json.Unmarshal(line, d) == nil && d.RequestID == request, nil
+		return jsonfield.UnmarshalText(line, d) == nil && d.RequestID == request, nil
 	})
 	if line != nil || err != nil {
 		return line, err
@@ -193,8 +194,8 @@ func search(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, err
 	none := &notFound{request: request}
 	line, err = findLine(log, func(line []byte) (bool, error) {
 		*d = routing.Decision{}
-		if err := json.Unmarshal(line, d); err != nil {
-			return false, usererr.New("the line is not a routing decision: %w", err)
+		if err := jsonfield.UnmarshalText(line, d); err != nil {
+			return false, usererr.New("the line is not a routing decision, because %w", err)
 		}
 		none.consider(d.RequestID)
 		return trace.CurrentID(d.RequestID) == trace.CurrentID(request), nil

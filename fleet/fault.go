@@ -52,7 +52,8 @@ func (f *Fault) Validate() error {
 	if slices.Contains([]OrderKind{Crash, Hang, Slow, Restart}, f.Kind) {
 		f.checkKeysOfKind(&p)
 	} else {
-		invalid.CheckName(&p, "kind", "kind of fault", string(f.Kind), "crash", "hang", "slow", "restart")
+		unknown := invalid.NotAmong("kind of fault", string(f.Kind), "crash", "hang", "slow", "restart")
+		p.Add(invalid.Setting("kind", cmp.Or(f.Kind, "missing"), unknown))
 	}
 	p.Check(f.OnCrash == "" || f.OnCrash == "resume" || f.OnCrash == "fail", "on_crash", f.OnCrash, "resume or fail")
 	return p.Err()

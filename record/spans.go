@@ -3,8 +3,10 @@ package record
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -32,8 +34,12 @@ func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 	var all otlp.Telemetry
 	sum := sha256.New()
 	for _, name := range files {
-		if err := readSpans(&all, name, sum); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+		err := readSpans(&all, name, sum)
+		if errors.As(err, new(*fs.PathError)) { // it names the file
+			return nil, err
+		}
+		if err != nil {
+			return nil, usererr.Of(err).At(name)
 		}
 	}
 	j := otlp.Journal(&all, redact)

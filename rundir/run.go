@@ -1,11 +1,11 @@
 package rundir
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -42,8 +42,8 @@ func readJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, v); err != nil {
-		return usererr.New("the file is damaged (%w)", err).At(path)
+	if err := jsonfield.UnmarshalText(text, v); err != nil {
+		return usererr.New("the file is damaged: %w", err).At(path)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ardanlabs/jinja"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
@@ -32,8 +33,8 @@ func (m *Model) openTemplate(dir, source string) error {
 	case err != nil:
 		return err
 	default:
-		if err := json.Unmarshal(text, &config); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+		if err := jsonfield.UnmarshalFile(path, text, &config); err != nil {
+			return err
 		}
 		m.readNamedTokens(text)
 	}

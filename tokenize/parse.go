@@ -7,6 +7,7 @@ import (
 
 	"github.com/dlclark/regexp2/v2"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -17,7 +18,7 @@ const maxIDs = 1 << 24
 // parse reads a tokenizer.json.
 func parse(text []byte) (*Model, error) {
 	var f file
-	if err := json.Unmarshal(text, &f); err != nil {
+	if err := jsonfield.UnmarshalText(text, &f); err != nil {
 		return nil, err
 	}
 	m := &Model{digest: digest(text)}

@@ -263,7 +263,7 @@ func TestTruncatedFileErrorHasLineNumber(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = trace.OpenNative(inputs)
-	want := regexp.MustCompile(`cut\.gz:[1-9][0-9]{2}: the gzip data cannot be unpacked \(unexpected EOF\)`)
+	want := regexp.MustCompile(`cut\.gz:[1-9][0-9]{2}: the gzip data cannot be unpacked, because it ends too early`)
 	if err == nil || !want.MatchString(err.Error()) {
 		t.Errorf("%v, want %v", err, want)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -41,6 +42,13 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 		dashes = "-"
 		name, _, _ = strings.Cut(letters, "=")
 	}
+
+	// A value in the same word may be a secret.
+	if end := strings.IndexFunc(name, unicode.IsSpace); end >= 0 {
+		return usererr.New("the flag %s has more text in the same argument", dashes+name[:end]).
+			Remedy("Write the flag and its value as two arguments, with quotes only around the value.")
+	}
+
 	typedFlag := dashes + name
 	name = strings.ReplaceAll(name, "_", "-")
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -80,8 +81,9 @@ func (r *Reading) SetAs(kind Kind, name, argument string) {
 	at := source{name: name, argument: true, kind: kind}
 	if !ok || path == "" {
 		flag, _, _ := strings.Cut(name, " ")
+		example := cmp.Or(path, "KEY") + "=" + cmp.Or(text, "VALUE")
 		problem := newProblem("", "", usererr.Invalid(flag, argument, "KEY=VALUE").
-			Remedy("Join the key and its value by =, without spaces: %s %s=%s", flag, cmp.Or(path, "KEY"), cmp.Or(text, "VALUE")))
+			Remedy("Join the key and its value by =, without spaces: %s %s", flag, human.Printable(example)))
 		problem.At = name
 		r.problems = append(r.problems, problem)
 		return

@@ -193,7 +193,7 @@ func decodeJSON(text []byte, v any) error {
 		if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return usererr.New("%s cannot be a JSON %s", cmp.Or(mistyped.Field, "a model's configuration"), mistyped.Value).Wrap(err)
 		}
-		return usererr.New("the file holds no complete JSON object (%w)", err)
+		return usererr.New("the file holds no complete JSON object").Wrap(err)
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return usererr.New("the file has more text after its JSON object").Remedy("Remove that text.")

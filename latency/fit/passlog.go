@@ -93,7 +93,7 @@ func (l *line) parse(text []byte) error {
 	if text[0] == '[' {
 		return usererr.New("a pass log must have one JSON object on each line, but this is a JSON array")
 	}
-	err := jsonfield.Unmarshal(text, l)
+	err := jsonfield.UnmarshalText(text, l)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type.Kind() == reflect.Int64 {
 		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s", wrong.Field, wrong.Value)
 	}

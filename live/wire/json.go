@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -22,13 +21,7 @@ func jsonError(err error) error {
 	if !errors.As(err, &wrong) {
 		return err
 	}
-	names := map[reflect.Kind]string{reflect.String: "a string", reflect.Bool: "true or false", reflect.Slice: "a list",
-		reflect.Struct: "an object", reflect.Map: "an object", reflect.Int32: "a whole number below 2^31", reflect.Int: "a whole number", reflect.Float64: "a number"}
-	want := names[wrong.Type.Kind()]
-	if want == "" {
-		want = "something else"
-	}
-	return mismatch(wrong.Field, wrong.Value, want)
+	return mismatch(wrong.Field, wrong.Value, jsonfield.ValidValues(wrong.Type))
 }
 
 // within prefixes the field path of a type error with member.

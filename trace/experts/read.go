@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -111,8 +112,8 @@ func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
 		return nil, err
 	}
 	var members map[string]json.RawMessage
-	if err := json.Unmarshal(text, &members); err != nil {
-		return nil, usererr.New("the safetensors header is damaged (%w)", err)
+	if err := jsonfield.UnmarshalText(text, &members); err != nil {
+		return nil, usererr.New("the safetensors header is damaged: %w", err)
 	}
 	delete(members, metadata)
 	tables, base := map[string]stored{}, 8+int64(n)
@@ -128,7 +129,7 @@ func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
 
 // parseTensor parses a tensor's header entry and checks that its data lies within the file.
 func parseTensor(text []byte, room int64) (t tensor, err error) {
-	if err := json.Unmarshal(text, &t); err != nil {
+	if err := jsonfield.UnmarshalText(text, &t); err != nil {
 		return t, err
 	}
 	width, ok := widths[t.DType]

@@ -111,7 +111,12 @@ func (s *Set) Explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	return explained{err, strings.ReplaceAll(err.Error(), s.Path(), s.path)}
+
+	text := strings.ReplaceAll(err.Error(), s.Path(), s.path)
+	if cause, ok := errors.AsType[*fs.PathError](err); ok { // a front end rewords the cause where the text quotes it
+		cause.Path = strings.ReplaceAll(cause.Path, s.Path(), s.path)
+	}
+	return explained{err, text}
 }
 
 type explained struct {

@@ -1,4 +1,6 @@
-// Package jsonfield names the field of a JSON value that has the wrong type, in one form under every version of Go.
+// Package jsonfield words the errors of decoding JSON.
+//
+// It names the field of a value that has the wrong type in one form under every version of Go.
 // In [json.UnmarshalTypeError], Go 1.26 includes the names of embedded structs. Go 1.27 includes the
 // indexes of arrays, and names no field if the error comes from an UnmarshalJSON method.
 package jsonfield

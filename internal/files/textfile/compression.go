@@ -2,8 +2,10 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"io"
 
+	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
@@ -49,7 +51,18 @@ func (c Compression) Reader(r io.Reader) (io.Reader, error) {
 }
 
 func (c Compression) failed(err error) error {
-	return usererr.New("the %s data cannot be unpacked (%w)", c, err).Remedy("Check that the file was copied completely.")
+	message := usererr.New("the %s data cannot be unpacked", c)
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		message = message.Because("it ends too early")
+	case errors.Is(err, gzip.ErrHeader), errors.Is(err, zstd.ErrMagicMismatch):
+		message = message.Because("a part of the file is in another format")
+	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch), errors.As(err, new(flate.CorruptInputError)):
+		message = message.Because("it is damaged")
+	default:
+		message = usererr.New("%v (%v)", message, err)
+	}
+	return message.Wrap(err).Remedy("Check that the file was copied completely.")
 }
 
 // decompressor names the format in read errors.

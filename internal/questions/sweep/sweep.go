@@ -55,7 +55,7 @@ func (l *Lab) Prepare(base *config.Base, g Grid) error {
 		first = cmp.Or(first, err)
 	}
 	if g.Size() > 1 {
-		return usererr.New("no point of the grid can run; the first: %w", first)
+		return errors.Join(usererr.New("no point of the grid can run, and the first fails as follows"), first)
 	}
 	return first
 }

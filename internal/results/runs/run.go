@@ -14,6 +14,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -51,8 +52,8 @@ func Open(dir string, want Columns) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal([]byte(info.Raw), &r.Info); err != nil {
-		return nil, usererr.New("%s is not as Reprise wrote it: %w", r.Path(rundir.InfoFile), err).Remedy(restoreRemedy)
+	if err := jsonfield.UnmarshalText([]byte(info.Raw), &r.Info); err != nil {
+		return nil, usererr.New("%s is not as Reprise wrote it, because %w", r.Path(rundir.InfoFile), err).Remedy(restoreRemedy)
 	}
 	r.Summary, err = r.readJSON(rundir.SummaryFile, metrics.SummarySchema, metrics.SummaryVersion)
 	if err != nil {
@@ -73,8 +74,8 @@ func (r *Run) readJSON(file, schema string, version int64) (gjson.Result, error)
 	if err != nil {
 		return gjson.Result{}, err
 	}
-	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
-		return gjson.Result{}, usererr.New("%s is not valid JSON: %w", r.Path(file), err).Remedy(restoreRemedy)
+	if err := jsonfield.UnmarshalFile(r.Path(file), text, new(json.RawMessage)); err != nil {
+		return gjson.Result{}, usererr.Of(err).Remedy(restoreRemedy)
 	}
 	v := gjson.ParseBytes(text)
 	if s, n := v.Get("schema").Str, v.Get("version").Int(); s != schema || n != version {

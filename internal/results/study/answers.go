@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -105,12 +106,12 @@ func Read(path, schema string, v any) error {
 		Schema  string
 		Version int
 	}
-	err = json.Unmarshal(text, &head)
+	err = jsonfield.UnmarshalText(text, &head)
 	if err == nil && (head.Schema != schema || head.Version != Version) {
 		return SchemaError(head.Schema, int64(head.Version), schema, Version).At(path)
 	}
 	if err == nil {
-		err = json.Unmarshal(text, v)
+		err = jsonfield.UnmarshalText(text, v)
 	}
 	if err != nil {
 		return damagedFileError(path, err)
@@ -125,7 +126,7 @@ func SchemaError(schema string, version int64, knownSchema string, knownVersion 
 }
 
 func damagedFileError(path string, cause error) error {
-	return usererr.New("%s is not as Reprise wrote it: %w", path, cause).
+	return usererr.New("%s is not as Reprise wrote it, because %w", path, cause).
 		Remedy("Repeat the sweep or the search to get the file back.")
 }
 

@@ -132,7 +132,7 @@ func (c *connection) fail(err error) error {
 	<-c.exited
 	failure := usererr.New("the policy program %w", err)
 	if said := c.said.String(); said != "" {
-		return fmt.Errorf("%w\nIts error output:\n%s", failure, said)
+		return failure.Remedy("Its error output:%s", strings.ReplaceAll("\n"+said, "\n", "\n    "))
 	}
 	return failure
 }

@@ -27,7 +27,7 @@ func saying(answer string) string { return answering("echo '" + answer + "'; rea
 func TestADeclarationIsChecked(t *testing.T) {
 	declaring := func(rest string) string { return `read l; echo '{"protocol":1,"roles":["router"],` + rest + `}'` }
 	for command, want := range map[string]string{
-		"echo broken >&2; exit 3":                                         "ended without an answer (exit status 3).\nIts error output:\nbroken",
+		"echo broken >&2; exit 3":                                         "ended without an answer (exit status 3).\n  Its error output:\n    broken",
 		"read l; echo hello":                                              "answered 'hello', which is not a JSON object",
 		`read l; echo '{"protocol":2}'`:                                   "answered with protocol 2, but Reprise speaks protocol 1",
 		`read l; echo '{"protocol":1}'`:                                   "declared no roles",
@@ -62,7 +62,7 @@ var decisions = map[string]func(*Process) error{
 
 func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 	for _, c := range []struct{ role, command, want string }{
-		{Router, answering("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1).\nIts error output:\noops"},
+		{Router, answering("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1).\n  Its error output:\n    oops"},
 		{Router, saying(`{"instance":1}`), "chose instance 1, which is not the id of an offered instance (0, 2)"},
 		{Router, saying(`{"instance":4294967296}`), "chose instance 4294967296"},
 		{Router, saying(`{"instnace":0}`), "chose no instance"},

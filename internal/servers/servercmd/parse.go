@@ -166,7 +166,7 @@ func (c *Command) store(f spelling, option, field string, values []script.Word) 
 	case len(values) == 0 && f.harmless:
 		return nil
 	case len(values) == 0:
-		return usererr.New("%s has no value", option).Remedy("Put %s after it.", validValues[f.kind])
+		return usererr.New("%s has no value", option).Remedy("Follow it with %s.", validValues[f.kind])
 	}
 	value, ok := values[0].Text(), true
 	switch {

@@ -67,6 +67,10 @@ func parseURL(text string) (*url.URL, error) {
 
 // RoundTrip sends the token, if there is one, and follows no redirect. It keeps the server's reason for a failure.
 func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.ContainsAny(p.token, "\r\n") {
+		return nil, usererr.New("%s has a line break", tokenVariable).Remedy("Set it to the token alone, on one line.")
+	}
+
 	if p.token != "" {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+p.token)

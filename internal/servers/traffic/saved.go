@@ -8,13 +8,16 @@ import (
 	"io"
 	"math"
 	"regexp"
+	"strconv"
 	"unicode/utf8"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/trace"
@@ -59,7 +62,7 @@ func readAnswers(r io.Reader) (all model.Matrix, err error) {
 		}
 		switch {
 		case err != nil:
-			return nil, usererr.New("the file is not a whole answer of Prometheus (%.200s)", err).
+			return nil, usererr.New("the file is not a whole answer of Prometheus, because %.200s", jsonfield.Explain(err)).
 				Remedy("Save the answer again, unchanged.")
 		case a.failure != "":
 			return nil, usererr.New("the file has no samples, because its query failed with %.200q", a.failure).
@@ -121,11 +124,15 @@ func (a *answer) readSeries(d *json.Decoder) error {
 		return nil
 	}
 	if !utf8.Valid(text) {
-		return errors.New("not UTF-8")
+		return errors.New("a series is not valid UTF-8")
 	}
 	stream := &model.SampleStream{}
 	a.used = append(a.used, stream)
-	return json.Unmarshal(text, stream)
+	err := json.Unmarshal(text, stream)
+	if number, ok := errors.AsType[*strconv.NumError](err); ok {
+		return usererr.New("a sample has %s in place of a number", human.Printable(number.Num))
+	}
+	return err
 }
 
 // untilEnd reads each element of an open array or object, and then its end.

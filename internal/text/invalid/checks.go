@@ -10,13 +10,17 @@ import (
 
 // CheckName records a problem unless a setting has one of the known names. The noun says what they name.
 func CheckName(p *setting.Problems, field, noun, name string, knownNames ...string) {
-	switch {
-	case slices.Contains(knownNames, name):
-	case name == "":
-		p.Add(Setting(field, name, usererr.Missing(usererr.This).Remedy("Set it to %s.", usererr.Or(knownNames))))
-	default:
-		p.Add(Setting(field, name, usererr.Unknown(usererr.This, noun, name, knownNames)))
+	if !slices.Contains(knownNames, name) {
+		p.Add(Setting(field, name, NotAmong(noun, name, knownNames...)))
 	}
+}
+
+// NotAmong is the message of [CheckName] for a name that is empty or unknown.
+func NotAmong(noun, name string, knownNames ...string) *usererr.Error {
+	if name == "" {
+		return usererr.Missing(usererr.This).Remedy("Set it to %s.", usererr.Or(knownNames))
+	}
+	return usererr.Unknown(usererr.This, noun, name, knownNames)
 }
 
 // CheckRange records a problem unless a setting lies between two whole numbers, inclusive.

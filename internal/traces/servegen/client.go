@@ -4,7 +4,6 @@ package servegen
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -122,8 +122,8 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 
 func (c *client) readLengths(path string, text []byte) error {
 	var windows map[int]map[string]string
-	if err := json.Unmarshal(textfile.JSON(text), &windows); err != nil {
-		return usererr.New("%s does not map the starts of windows to distributions: %w", path, err)
+	if err := jsonfield.UnmarshalText(textfile.JSON(text), &windows); err != nil {
+		return usererr.New("%s does not map the starts of windows to distributions, because %w", path, err)
 	}
 	for _, start := range slices.Sorted(maps.Keys(windows)) {
 		w := windows[start]

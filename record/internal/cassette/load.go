@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -110,7 +111,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		if err == io.EOF {
 			break
 		}
-		err = cmp.Or(err, json.Unmarshal(text, r))
+		err = cmp.Or(jsonfield.Explain(err), jsonfield.UnmarshalText(text, r))
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", line, err)
 		}

@@ -248,6 +248,7 @@ func TestInvalidSpanFilesAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"resourceSpans":[]} {"resourceSpans":`: "JSON value 2",
 		`{"resourceSpans":7}`:                    "JSON value 1",
+		"{\"resourceSpans\":\n  7}":              `(the fault is near pans": 7}).`,
 		`{"resourceLogs":7}`:                     `not OTLP of the form {"resourceLogs":[…]}`,
 		`{"spans":7}`:                            "JSON value 1: spans cannot be read: a value is a JSON number",
 		`{"spans":[{"start_time":"yesterday"}]}`: `JSON value 1: spans[0]: start_time must be a date such as 2026-02-25T10:00:00.5Z, but is "yesterday"`,

@@ -6,11 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 
 	"github.com/tidwall/gjson"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
@@ -73,7 +76,7 @@ func (t *Telemetry) readJSON(text []byte) error {
 		if err := decoder.Decode(&one); err == io.EOF {
 			return nil
 		} else if err != nil {
-			return usererr.New("JSON value %d, after byte %d, cannot be read: %w", n, decoder.InputOffset(), err)
+			return usererr.New("JSON value %d, after byte %d, cannot be read, because %w", n, decoder.InputOffset(), jsonfield.Explain(err))
 		}
 		if err := t.readValue(one); err != nil {
 			return fmt.Errorf("JSON value %d: %w", n, err)
@@ -92,7 +95,7 @@ func (t *Telemetry) readValue(text []byte) error {
 	case is.Logs != nil:
 		logs, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs(text)
 		if err != nil {
-			return notOTLP(`the value is not OTLP of the form {"resourceLogs":[…]} (%w)`, err)
+			return malformedValue("resourceLogs", err)
 		}
 		t.addLogs(logs)
 	case gjson.GetBytes(text, "data.0.spans").Exists(), gjson.GetBytes(text, "spans.0.operationName").Exists():
@@ -104,15 +107,28 @@ func (t *Telemetry) readValue(text []byte) error {
 	default:
 		spans, err := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces(text)
 		if err != nil {
-			return notOTLP(`the value is not OTLP of the form {"resourceSpans":[…]} (%w)`, err)
+			return malformedValue("resourceSpans", err)
 		}
 		t.add(spans)
 	}
 	return nil
 }
 
+// excerptInError matches the 20 bytes around a fault, as jsoniter's Iterator.ReportError quotes them. Its "bigger
+// context" may hold a prompt.
+var excerptInError = regexp.MustCompile(`(?s)byte of \.\.\.\|(.*?)\|\.\.\., bigger context`)
+
+// malformedValue words the error of the OTLP decoder for a JSON value with the given key.
+func malformedValue(key string, err error) error {
+	detail := err.Error()
+	if match := excerptInError.FindStringSubmatch(detail); match != nil {
+		detail = "the fault is near " + strings.Join(strings.Fields(match[1]), " ")
+	}
+	return notOTLP("the value is not OTLP of the form {%q:[…]} (%s)", key, detail).Wrap(err)
+}
+
 // notOTLP is the error for telemetry in another format.
-func notOTLP(format string, args ...any) error {
+func notOTLP(format string, args ...any) *usererr.Error {
 	return usererr.New(format, args...).Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
 }
 
@@ -145,7 +161,7 @@ func (t *Telemetry) readProto(text []byte) error {
 	}
 	logs, noLogs := (&plog.ProtoUnmarshaler{}).UnmarshalLogs(text)
 	if noLogs != nil {
-		return notOTLP("the content is neither OTLP/JSON nor protobuf (%w)", err)
+		return notOTLP("the content is neither OTLP/JSON nor protobuf").Wrap(err)
 	}
 	t.addLogs(logs)
 	return nil

@@ -1,0 +1,30 @@
+package jsonfield_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+)
+
+func TestErrorsOfFiles(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                       "f.json:1: the JSON is empty.",
+		"{\n\"tool\":1.":         "f.json:2: the JSON ends too early.",
+		"{}\n\n x":               "f.json:3: the JSON is broken (invalid character 'x' after top-level value).",
+		"[1]":                    "f.json: the value must be an object, but is a JSON array.",
+		`{"tool":{"calls":"2"}}`: "f.json: tool.calls must be a whole number, but is a JSON string.",
+		`{"tool":{"calls":2.0}}`: "f.json: tool.calls must be a whole number, but is written as 2.0.",
+	} {
+		var document struct{ Tool struct{ Calls int } }
+		err := jsonfield.UnmarshalFile("f.json", []byte(text), &document)
+		if fmt.Sprint(err) != want {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+		if !errors.As(err, new(*json.SyntaxError)) && !errors.As(err, new(*json.UnmarshalTypeError)) {
+			t.Errorf("%q: the cause is lost", text)
+		}
+	}
+}
