@@ -281,7 +281,7 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 		want []string
 	}{
 		"nothing there": {"", []string{InfoFile, "is not the folder of a run"}},
-		"no JSON":       {"{", []string{InfoFile, "unexpected end"}},
+		"no JSON":       {"{", []string{InfoFile, "the JSON ends too early"}},
 		"other schema":  {`{"schema":"reprise.trace","version":1}`, []string{InfoFile, `schema "reprise.trace" version 1, but this Reprise reads "reprise.run" version 1`}},
 		"a later one":   {`{"schema":"reprise.run","version":2}`, []string{`version 2, but this Reprise reads "reprise.run" version 1`}},
 		"no summary":    {`{"schema":"reprise.run","version":1}`, []string{SummaryFile}},

@@ -154,7 +154,7 @@ func TestCardsRoundTrip(t *testing.T) {
 		t.Errorf("%+v, %v", again, err)
 	}
 	for _, bad := range []string{`{}`, `{"schema":"reprise.latency","version":1}`, `{"schema":"reprise.latency","version":1,"parts":["a"],"weights":[-1]}`, `[`} {
-		if _, err := ReadCard("bad.json", []byte(bad)); err == nil || !strings.HasPrefix(err.Error(), "bad.json: ") {
+		if _, err := ReadCard("bad.json", []byte(bad)); err == nil || !strings.HasPrefix(err.Error(), "bad.json:") {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}

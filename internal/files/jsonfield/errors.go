@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -59,11 +60,14 @@ func Explain(err error) error {
 		return err
 	}
 
-	actual := usererr.Words("a JSON %s", mistyped.Value)
+	actual := "a JSON " + mistyped.Value
 	if number, hasNumber := strings.CutPrefix(mistyped.Value, "number "); hasNumber {
-		actual = usererr.Words("written as %s", number)
+		actual = number
 	}
-	return usererr.Invalid(cmp.Or(mistyped.Field, "the value"), actual, ValidValues(mistyped.Type)).Wrap(err)
+
+	// The wrong value may be the field's own, or an item of its list.
+	field := human.Printable(cmp.Or(mistyped.Field, "the top level"))
+	return usererr.New("%s has %s in place of %s", field, actual, ValidValues(mistyped.Type)).Wrap(err)
 }
 
 var validValuesByKind = map[reflect.Kind]string{

@@ -14,9 +14,9 @@ func TestErrorsOfFiles(t *testing.T) {
 		"":                       "f.json:1: the JSON is empty.",
 		"{\n\"tool\":1.":         "f.json:2: the JSON ends too early.",
 		"{}\n\n x":               "f.json:3: the JSON is broken (invalid character 'x' after top-level value).",
-		"[1]":                    "f.json: the value must be an object, but is a JSON array.",
-		`{"tool":{"calls":"2"}}`: "f.json: tool.calls must be a whole number, but is a JSON string.",
-		`{"tool":{"calls":2.0}}`: "f.json: tool.calls must be a whole number, but is written as 2.0.",
+		"[1]":                    "f.json: the top level has a JSON array in place of an object.",
+		`{"tool":{"calls":"2"}}`: "f.json: tool.calls has a JSON string in place of a whole number.",
+		`{"tool":{"calls":2.0}}`: "f.json: tool.calls has 2.0 in place of a whole number.",
 	} {
 		var document struct{ Tool struct{ Calls int } }
 		err := jsonfield.UnmarshalFile("f.json", []byte(text), &document)
