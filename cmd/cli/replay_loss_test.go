@@ -71,7 +71,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		cmd.Wait()
 		close(killed)
 		wantExit(t, exec.Command("reprise", args...), refused, "replay finish")
-		const named = `1 of 3 repetitions is complete;.*finish.*repetition-2.*--resume`
+		const named = `1 of 3 repetitions is complete\..*finish.*repetition-2.*--resume`
 		wantExit(t, exec.Command("reprise", "report", out), succeeded, strings.ReplaceAll(named, " ", `\s+`))
 		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), succeeded, named)
 		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), refused, `unfinished replay\.\n  Run "reprise replay finish`)
@@ -79,7 +79,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		if info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile)); err != nil || info.Mode() != 0o600 {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
 		}
-		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), refused, "repetition-2 was interrupted")
+		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), refused, "refuses repetition-2, because it was interrupted")
 		wantExit(t, exec.Command("reprise", append(args, "--resume")...), succeeded, "variation +over 3 repetitions of 60 tasks")
 	}
 }

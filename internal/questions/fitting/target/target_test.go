@@ -396,7 +396,7 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulated(t, short...))
 		s.wantKey = "secret-key"
-		s.refuses("want a valid API key", short...)
+		s.refuses("needs a valid API key", short...)
 		s.options.Live.Key = s.wantKey
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.duringLong(interrupt)
