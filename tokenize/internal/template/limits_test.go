@@ -80,10 +80,10 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 	slow.Skip(t)
 	const (
 		start  = `{% set s = 'x' * 100000 %}{% set r = range(1000) %}{% set ns = namespace(s='x', l=[1]) %}{% set ns.me = ns %}`
-		size   = "a value of more than 32 MiB"
-		memory = "more than 256 MiB of memory"
-		steps  = "more than 50000000 steps"
-		calls  = "recursion deeper than 200 macro calls"
+		size   = "a value has more than 32 MiB"
+		memory = "rendering takes more than 256 MiB of memory"
+		steps  = "rendering takes more than 50000000 steps"
+		calls  = "the recursion is deeper than 200 macro calls"
 		cycle  = "a value is nested deeper than 200 levels"
 	)
 	loop := func(body string) string {
@@ -128,7 +128,7 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 		{`{{ ns in [ns] }}`, cycle},
 		{`{{ raise_exception(ns) }}`, cycle},
 		{`{% set f = s.replace %}{{ f('', s) }}`, "str.replace is called without its object"},
-		{`{{ range(10000000000) }}`, "range: more than 100000 items"},
+		{`{{ range(10000000000) }}`, "a range has more than 100000 items"},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -76,7 +76,7 @@ func TestAFrontendIsMeasuredIfItIsIdleAndItsWorkersAreKnown(t *testing.T) {
 	}{
 		{workers: 1},
 		{set: []string{"cluster.num_instances=1"}},
-		{refusal: "give their number in --instances"},
+		{refusal: "add their number with --instances"},
 		{workers: 2, refusal: "has 2 workers"},
 		{workers: 1, inFlight: 1, refusal: "is serving requests"},
 	} {
