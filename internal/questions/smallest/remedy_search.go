@@ -19,7 +19,7 @@ type changes = map[string]any
 // shortestContext is the least context that a remedy offers.
 const shortestContext = 2048
 
-// usualSequences replaces a higher max_num_seqs whose recurrent states leave no room.
+// usualSequences is tried first in place of a higher max_num_seqs whose recurrent states leave no room.
 const usualSequences = 64
 
 // strategy is a kind of remedy.
@@ -133,13 +133,17 @@ func lowerLimits(search *deploy.LayoutSearch[changes], candidate changes) (mende
 	if short, isShort := errors.AsType[*capacity.Shortage](d.Shortage); isShort && short.MaxSeqs > 0 {
 		sequences = min(sequences, short.MaxSeqs)
 	}
-	fewer := withChange(candidate, tunable.Sequences, sequences)
-	if starts(search, fewer) {
-		return fewer, true
-	}
 
-	mended = shortenContext(search, fewer, contextOf(d))
-	return mended, mended != nil
+	for ; sequences > 0; sequences /= 2 {
+		fewer := withChange(candidate, tunable.Sequences, sequences)
+		if starts(search, fewer) {
+			return fewer, true
+		}
+		if shorter := shortenContext(search, fewer, contextOf(d)); shorter != nil {
+			return shorter, true
+		}
+	}
+	return nil, false
 }
 
 // shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
