@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -57,10 +59,7 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	u := &Unreleased{Request: request, Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"]))}
 	t, err := open()
 	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
-		callsLeftOut := human.Plural(run.Summary.Accounting.NotReleased, "call")
-		return nil, usererr.New("%q was not released in this run, which left out %s (%s)",
-			request, callsLeftOut, strings.Join(u.Reasons, ", ")).At(dir).
-			Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
+		return nil, u.missingTraceError(dir, run)
 	}
 	id := tasks.Original(request)
 	task, node, err := findCall(t, id)
@@ -71,6 +70,19 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	records, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Task == u.Task })
 	u.narrow(records, dependents(task, node))
 	return u, err
+}
+
+// missingTraceError says what is known of the request without the trace of its run.
+func (u *Unreleased) missingTraceError(dir string, run *rundir.Run) error {
+	callsLeftOut := human.Plural(run.Summary.Accounting.NotReleased, "call")
+	message := usererr.New("%q was not released in this run, which left out %s (%s)",
+		u.Request, callsLeftOut, strings.Join(u.Reasons, ", ")).At(dir)
+
+	if traces := run.Info.Traces; len(traces) == 1 && traces[0].Format == assumed.Format {
+		return message.Remedy("Name a request_id from %s. The traffic was generated, so no file lists the other calls.",
+			filepath.Join(dir, rundir.RequestsFile))
+	}
+	return message.Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
 }
 
 // narrow keeps the reasons that fit the released calls of the task. later holds the request and its
