@@ -67,8 +67,9 @@ func TestAConflictNamesTheSettingsThatWereGiven(t *testing.T) {
 		"speedup cannot be used with rate":          `{"rate":2,"speedup":2}`,
 		"snapshot_seed needs concurrency":           `{"snapshot_seed":1}`,
 		"snapshot_seed cannot be used with rate":    `{"snapshot_seed":1,"rate":2}`,
-		"profile.grace_s needs profile.duration_s":  `{"profile":{"grace_s":1}}`,
-		"profile.drain_s needs profile.duration_s":  `{"profile":{"drain_s":1}}`,
+		"an open loop of fixed length needs":        `{"profile":{}}`,
+		"profile.grace_s applies only to a closed":  `{"profile":{"grace_s":1}}`,
+		"profile.drain_s applies only to a closed":  `{"profile":{"drain_s":1}}`,
 	} {
 		s := workload.Defaults()
 		if err := json.Unmarshal([]byte(keys), &s); err != nil {
