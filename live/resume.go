@@ -110,7 +110,7 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 	for _, name := range names {
 		if was[name] != is[name] {
 			return usererr.New("the run in %s had %s = %s, but this one has %s",
-				earlier.Dir, name, cmp.Or(was[name], "none"), cmp.Or(is[name], "none")).
+				earlier.Dir, name, cmp.Or(was[name], "(not set)"), cmp.Or(is[name], "no value")).
 				Remedy("Use the trace, settings and servers of that run, or remove --resume and choose another --out.")
 		}
 	}

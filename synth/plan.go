@@ -107,8 +107,8 @@ func (p *plan) check(s *Spec) error {
 		}
 	}
 	if ids := added / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
-		return usererr.New("its %d input tokens need %d block ids with a block_size of %d, but a task may have at most %s",
-			added, ids, s.BlockSize, human.Count(tasks.MaxBlockIDs)).
+		return usererr.New("its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
+			human.Count(float64(added)), human.Count(float64(ids)), s.BlockSize, human.Count(tasks.MaxBlockIDs)).
 			Remedy("Raise block_size, or lower system_prefix_tokens, input, turn_input or turns.")
 	}
 	return nil

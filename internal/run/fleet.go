@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -79,8 +80,8 @@ func (f *fleetRun) checkSchedules() error {
 		p := &f.plan.Pools[s.Pools[0]]
 		ranks += int64(max(0, schedule.Peak()-p.Instances)) * int64(p.Engine.DPSize)
 		if ranks > cluster.MaxRanks {
-			tooMany := usererr.New("the target of %d instances in %s gives the fleet %d data-parallel ranks, but only %d fit in memory",
-				schedule.Peak(), p.Scaling.Path, ranks, cluster.MaxRanks).
+			tooMany := usererr.New("the target of %d instances in %s gives the fleet %s data-parallel ranks, but only %s fit in memory",
+				schedule.Peak(), p.Scaling.Path, human.Count(float64(ranks)), human.Count(cluster.MaxRanks)).
 				Remedy("Lower that target, or %s, which is %d.", usererr.Key("engine.dp_size"), p.Engine.DPSize)
 			return inPool(s.Pools[0], "cluster.scaling", invalid.Setting("path", p.Scaling.Path, tooMany))
 		}

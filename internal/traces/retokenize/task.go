@@ -114,7 +114,7 @@ func (c *conversion) call(i int32) (reason string, err error) {
 		return Template, usererr.New("the model has no chat template").
 			Remedy("Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
-		return Template, err
+		return Template, usererr.New("the chat template cannot render the call (%w)", err)
 	}
 	c.converted[n.ID] = i
 	dropSource(n.Details, n.OutputTokens)
