@@ -82,12 +82,15 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	}
 	statement := usererr.New("%s cannot be %s", e.Path, participle)
 
+	// Unlike errors.Is, this leaves out a path that a confined process may not read, whose folder must stay unseen.
+	isMissing := os.IsNotExist(e)
+
 	switch {
 	case e.Path == "":
 		return usererr.New("the name of a file is empty")
-	case errors.Is(e, fs.ErrNotExist) && !exists(filepath.Dir(filepath.Clean(e.Path))):
+	case isMissing && !exists(filepath.Dir(filepath.Clean(e.Path))):
 		return suggestPath(statement.Because("its folder does not exist"), e.Path)
-	case errors.Is(e, fs.ErrNotExist) && participle == "opened":
+	case isMissing && participle == "opened":
 		return suggestPath(usererr.New("%s does not exist", e.Path), e.Path)
 	case errors.Is(e, syscall.EISDIR):
 		return usererr.New("%s is a folder, but a file is needed", e.Path)
