@@ -111,7 +111,7 @@ func (s *Setup) applies(r *table.Row) bool {
 func readTable(path, columns string) (*table.Table, error) {
 	f, err := input.Open(path)
 	if err != nil {
-		unreadable := usererr.New("%s names a file that cannot be read: %v", usererr.This, err).
+		unreadable := usererr.New("%s names a file that cannot be read: %w", usererr.This, err).
 			Remedy("Name a CSV file with the columns %s.", columns)
 		return nil, invalid.Setting("path", path, unreadable)
 	}

@@ -88,9 +88,13 @@ func (s Spec) policies() (policies, error) {
 	p.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
 	p.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlock, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlock))
 	s.checkPrefixes(&p)
-	p.Check(s.Images >= 0 && s.Images <= imagesize.MostImages, "images", s.Images, fmt.Sprintf("from 0 to %d", imagesize.MostImages))
-	hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MostTokens
-	p.Check(hasSize, "tokens_per_image", s.TokensPerImage, fmt.Sprintf("an image size from 1 to %d tokens", imagesize.MostTokens))
+	invalid.CheckRange(&p, "images", s.Images, 0, imagesize.MostImages)
+	if s.Images > 0 && s.TokensPerImage == 0 {
+		p.Add(neededBy("images", "tokens_per_image", s.TokensPerImage, 1000))
+	} else {
+		hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MostTokens
+		p.Check(hasSize, "tokens_per_image", s.TokensPerImage, "from 1 to "+human.Count(imagesize.MostTokens))
+	}
 	if s.Images <= 0 && s.TokensPerImage != 0 {
 		p.Add(neededBy("tokens_per_image", "images", s.Images, 1))
 	}

@@ -49,7 +49,7 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if n := o.RunsForGates(); f.settings.Repetitions < n {
+	if n := o.RunsForGates(); n > 0 && f.settings.Repetitions < n {
 		return usererr.New("--fail-on-regression needs at least %d runs of each side to show a regression, but has %d",
 			n, f.settings.Repetitions).Remedy("Use -n %d or more.", n)
 	}

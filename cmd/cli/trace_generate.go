@@ -59,10 +59,13 @@ The same settings and seed give the same trace on every machine. More tasks exte
   reprise trace generate --spec examples/chat.yaml --set tasks=50 --out chat.jsonl
   reprise trace generate --tasks 3 --to mooncake`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if f.serveGen {
-				return requireFiles(cmd, args)
+			if !f.serveGen {
+				return cobra.NoArgs(cmd, args)
 			}
-			return cobra.NoArgs(cmd, args)
+			if len(args) == 0 {
+				return usererr.Needs("--servegen", "ServeGen's files").Remedy("Name the files after it, or remove --servegen.")
+			}
+			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}

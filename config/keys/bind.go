@@ -167,8 +167,10 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 	}
 
 	message := mismatch(n, "a section with keys and values")
-	if keyNames := names(section); len(keyNames) > 0 {
-		return message.Remedy("Set a key inside it, such as %s.", bracketed(join(path, keyNames[0])))
+	for _, name := range names(section) {
+		if value, _ := find(section, name); !isSection(value.Type()) {
+			return message.Remedy("Set a key inside it, such as %s.", bracketed(join(path, name)))
+		}
 	}
 	return message
 }

@@ -195,7 +195,9 @@ func checkVLLM(p *setting.Problems, s *engine.Settings) {
 	}
 
 	if v.LongPrefillTokenThreshold > *s.MaxModelLen {
-		p.Add(outsideLimitError("vllm.long_prefill_token_threshold", v.LongPrefillTokenThreshold, "max_model_len", *s.MaxModelLen))
+		valid := usererr.Words("at most %d, the value of %s", *s.MaxModelLen, usererr.Sibling("max_model_len"))
+		tooLarge := usererr.Invalid(usererr.This, v.LongPrefillTokenThreshold, valid)
+		p.Add(invalid.Setting("vllm.long_prefill_token_threshold", v.LongPrefillTokenThreshold, tooLarge))
 	}
 	if !s.EnableChunkedPrefill && s.MaxNumBatchedTokens < *s.MaxModelLen {
 		valid := fmt.Sprintf("at least the context length of %s tokens without chunked prefill", human.Count(float64(*s.MaxModelLen)))

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
@@ -97,7 +98,7 @@ func checkSize(m *arch.Model, s latency.Settings) error {
 		return nil
 	}
 	if least, most := checkpoint.Sizes(m); size < least || size > most {
-		valid := fmt.Sprintf("from %.3g to %.3g bytes for %s", float64(least), float64(most), m.Name)
+		valid := fmt.Sprintf("from %s to %s bytes for %s", human.Count(float64(least)), human.Count(float64(most)), m.Name)
 		return invalid.Setting("checkpoint_bytes", size, usererr.Invalid(usererr.This, size, valid).
 			Remedy("Give the size of all weight files in bytes, or remove the setting."))
 	}

@@ -188,7 +188,8 @@ func (r *resolver) countBlocks() error {
 	}
 	blocks := int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))
 	if blocks < 2 { // engines reserve one
-		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: fmt.Sprintf("at least %.0f bytes, for two KV blocks", math.Ceil(b.States+float64(2*b.BlockBytes)))}
+		valid := fmt.Sprintf("at least %s bytes, for two KV blocks", human.Count(math.Ceil(b.States+float64(2*b.BlockBytes))))
+		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: valid}
 	}
 	e.NumGPUBlocks = blocks
 	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", blocks, e.BlockSize*e.DCP()))

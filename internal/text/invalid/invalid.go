@@ -10,12 +10,13 @@ import (
 
 // Setting returns the error of a setting with a message, in which [usererr.This] stands for the field.
 func Setting(field string, value any, message *usererr.Error) *setting.Error {
+	message = message.ForSetting(field)
 	return &setting.Error{
 		Field:   field,
 		Value:   value,
 		Want:    message.Expectation(),
 		Cause:   message.Unwrap(),
-		Wording: message.ForSetting(field),
+		Wording: message,
 	}
 }
 
