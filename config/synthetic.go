@@ -21,6 +21,7 @@ func LoadSpec(file string, short []Short, set []string) (synth.Spec, error) {
 	spec := synth.Defaults()
 	r := keys.Read(&spec, nil)
 	r.Help = func(string) string { return "reprise trace generate --help" }
+	r.Flags = map[string]string{"tokens_per_image": "--image-size"}
 	if file != "" {
 		text, err := readFile(file)
 		if err != nil {
