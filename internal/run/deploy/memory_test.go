@@ -151,7 +151,7 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 	}{
 		{llama, func(s *server) { s.KVCacheMemoryBytes = 10*blockBytes + 1 }, 10, "10 blocks of 64 tokens"},
 		{llama, func(s *server) { s.KVCacheMemoryBytes = 2 * blockBytes }, 2, "2 blocks"},
-		{llama, func(s *server) { s.KVCacheMemoryBytes = 2*blockBytes - 1 }, 0, fmt.Sprint("at least ", 2*blockBytes)},
+		{llama, func(s *server) { s.KVCacheMemoryBytes = 2*blockBytes - 1 }, 0, "at least 16,777,216 bytes"},
 		{llama, func(s *server) { s.KVCacheMemoryBytes, s.VLLM.AutoFit = 10*blockBytes, true }, 10, "context: 576 tokens instead of 131072"},
 		{llama, func(s *server) { s.GPUMemoryUtilization = 1 }, 0, "engine.num_gpu_blocks"},
 		{llama, func(s *server) { s.GPUMemoryUtilization = 1.01 }, 0, "at most 1"},
