@@ -131,7 +131,7 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	ask(t, address, "three")
 	signalled(cmd, syscall.SIGTERM, ended)
 	finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite", "-q"}
-	wantExit(t, limited("-f 0", finish...), failed, `^reprise: write [^\n]*/t.jsonl: file too large\n$`)
+	wantExit(t, limited("-f 0", finish...), failed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
 	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)

@@ -199,7 +199,7 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{"vllm serve M --port 80 SECRET", "a stray word after --port"},
 		{"vllm serve M $MORE", "a stray word after the model"},
 		{"vllm serve M --api-key -SECRET", "the short flag after --api-key is not a known"},
-		{"vllm serve M -tp", "-tp has no value.\n  Put a whole number"},
+		{"vllm serve M -tp", "-tp has no value.\n  Follow it with a whole number"},
 		{"if a; then vllm serve M; else vllm serve M -tp 2; fi", "the script's branches start the server with different settings"},
 		{"f() { f; f; }; f", "expand beyond the limit"},
 		{"vllm serve M --max-num-seqs 1k", `--max-num-seqs must be a whole number, but is "1k"`},
