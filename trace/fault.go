@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -80,22 +79,7 @@ func (r *Refusal) Message() *usererr.Error {
 	list := usererr.New("%s", usererr.List(heading, statements, r.More))
 
 	for _, f := range r.Faults {
-		list = withNewRemedies(list, f.Message())
-	}
-	return list
-}
-
-// withNewRemedies adds to a list those remedies of a row that it lacks.
-func withNewRemedies(list, row *usererr.Error) *usererr.Error {
-	rowAdvice := row.Advice()
-	for _, remedy := range row.Remedies() {
-		switch {
-		case slices.Contains(list.Remedies(), remedy):
-		case remedy == rowAdvice.Text:
-			list = list.Advise(rowAdvice.Key, "%s", remedy)
-		default:
-			list = list.Remedy("%s", remedy)
-		}
+		list = list.WithRemediesOf(f.Message())
 	}
 	return list
 }

@@ -174,7 +174,7 @@ func problemsUnder(message *usererr.Error, causes []study.Problem) []study.Probl
 
 	for i := range causes {
 		problem := &causes[i]
-		problem.Advice = cmp.Or(problem.Advice, message.Advice())
+		problem.Advice = problem.Advice.And(message.Advice())
 		for _, remedy := range message.Remedies() {
 			if !strings.Contains(problem.Text, remedy) {
 				problem.Text += "\n  " + remedy

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/csv"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -97,12 +98,10 @@ func invalidValue(e *pflag.InvalidValueError) error {
 
 // blameFlag lets [usererr.This] stand for a flag in the error of its value. Other statements get the flag in front.
 func blameFlag(flag string, err error) error {
-	namesFlag := false
 	message := usererr.Of(err).ForSetting(flag).Named(func(key string) usererr.Name {
-		namesFlag = namesFlag || key == flag
 		return usererr.Name{Text: key, Setter: key + " "}
 	})
-	message.Statement() // asks for each name
+	namesFlag := slices.Contains(message.MentionedKeys(), flag)
 	if !namesFlag && message.Flag() != flag {
 		message = message.At(flag)
 	}

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -58,9 +57,9 @@ func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGive
 	})
 
 	// A key that the statement leaves out stands before it, unless a flag set it, which is in sight on the command line.
-	_ = message.Statement()
-	_, mentionsKey := namesByKey[key]
-	mentionsPart := slices.ContainsFunc(slices.Collect(maps.Keys(namesByKey)), func(other string) bool { return isBelow(other, key) })
+	mentionedKeys := message.MentionedKeys()
+	mentionsKey := slices.Contains(mentionedKeys, key)
+	mentionsPart := slices.ContainsFunc(mentionedKeys, func(other string) bool { return isBelow(other, key) })
 	flag, _, _ := strings.Cut(origin.At, " ")
 	isSetByFlag := strings.HasPrefix(flag, "--") && !isKeyValueFlag(flag) && origin.Kind != Server
 

@@ -1,15 +1,16 @@
-// Package advice marks the words of a finding that only a command line can follow, such as "raise --limit". A front
+// Package advice marks the words of a message that only a command line can follow, such as "raise --limit". A front
 // end without flags leaves them out, and offers its own control for their key.
 package advice
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // Advice is a part of a message. Pass it as an argument of the message's format, which prints its text.
 type Advice struct {
-	Text  string `json:"text"`
+	Text  string `json:"text"`            // has a line for each part, if there are several
 	Key   string `json:"key,omitempty"`   // the configuration key to change, if there is one
 	Value string `json:"value,omitempty"` // the value to give it, if that is known
 }
@@ -37,13 +38,49 @@ func Among(args ...any) Advice {
 	return Advice{}
 }
 
-// RemoveFrom returns a message without the advice and the punctuation that leads to it.
+// And returns advice that covers both, with the first key that either has.
+func (a Advice) And(other Advice) Advice {
+	parts := a.parts()
+	for _, part := range other.parts() {
+		if !slices.Contains(parts, part) {
+			parts = append(parts, part)
+		}
+	}
+
+	if a.Key == "" {
+		a = other
+	}
+	a.Text = strings.Join(parts, "\n")
+	return a
+}
+
+func (a Advice) parts() (parts []string) {
+	for line := range strings.Lines(a.Text) {
+		parts = append(parts, strings.TrimSpace(line))
+	}
+	return parts
+}
+
+// RemoveFrom returns a message without the advice and the punctuation or line break that leads to each part of it.
 func (a Advice) RemoveFrom(message string) string {
-	before, after, found := strings.Cut(message, a.Text)
-	if !found || a.Text == "" {
+	for _, part := range a.parts() {
+		message = withoutPart(message, part)
+	}
+	return message
+}
+
+func withoutPart(message, part string) string {
+	before, after, found := strings.Cut(message, part)
+	if !found || part == "" {
 		return message
 	}
-	if strings.HasSuffix(a.Text, ".") {
+
+	before = strings.TrimRight(before, " ")
+	if earlierLines, beginsLine := strings.CutSuffix(before, "\n"); beginsLine {
+		return earlierLines + after
+	}
+
+	if strings.HasSuffix(part, ".") {
 		after = "." + after
 	}
 	return strings.TrimRight(before, " .,:;") + after

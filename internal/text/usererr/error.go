@@ -121,29 +121,32 @@ func (e *Error) Statement() string {
 
 // Remedies lists what to do, beginning with the remedies of the errors that the statement quotes.
 func (e *Error) Remedies() (lines []string) {
-	for _, quoted := range e.statement.quotedErrors(e.scope) {
-		lines = append(lines, quoted.Remedies()...)
-	}
-	for _, r := range e.remedies {
-		lines = append(lines, r.render(e.scope, withoutPlaces))
+	for _, r := range e.fixedRemedies() {
+		lines = append(lines, r.String())
 	}
 	return lines
 }
 
-// Advice returns the first remedy that [Error.Advise] added, or none.
-func (e *Error) Advice() advice.Advice {
+// fixedRemedies returns all remedies, with the names that their settings have now.
+func (e *Error) fixedRemedies() (remedies []remedy) {
 	for _, quoted := range e.statement.quotedErrors(e.scope) {
-		if inherited := quoted.Advice(); inherited.Text != "" {
-			return inherited
-		}
+		remedies = append(remedies, quoted.fixedRemedies()...)
 	}
-
 	for _, r := range e.remedies {
+		r.phrase = fixedPhrase(r.render(e.scope, withoutPlaces))
+		remedies = append(remedies, r)
+	}
+	return remedies
+}
+
+// Advice covers all remedies that [Error.Advise] added, and has the first of their keys.
+func (e *Error) Advice() (all advice.Advice) {
+	for _, r := range e.fixedRemedies() {
 		if r.isAdvice {
-			return advice.Advice{Key: r.adviceKey, Text: r.render(e.scope, withoutPlaces)}
+			all = all.And(advice.Advice{Key: r.adviceKey, Text: r.String()})
 		}
 	}
-	return advice.Advice{}
+	return all
 }
 
 // Expectation describes what would have been right, for the field Want of the exported error types.

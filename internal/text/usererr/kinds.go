@@ -129,15 +129,26 @@ func quotedValue(value any) string {
 	return strconv.Quote(v.String())
 }
 
-// plainValue prints a value as a user would write it: whole numbers have no exponent.
+// plainValue prints a value as a user would write it.
 func plainValue(value any) string {
 	_, printsItself := value.(fmt.Stringer)
 	if v := reflect.Indirect(reflect.ValueOf(value)); v.IsValid() && !printsItself {
 		value = v.Interface()
 	}
 
-	if number, ok := value.(float64); ok && number == math.Trunc(number) && math.Abs(number) < 1<<53 {
-		return strconv.FormatFloat(number, 'f', -1, 64)
+	if number, ok := value.(float64); ok {
+		return plainNumber(number)
 	}
 	return fmt.Sprint(value)
+}
+
+// plainNumber has an exponent only at extreme sizes. A tiny number may come from a change of units, so it is shortened.
+func plainNumber(number float64) string {
+	switch size := math.Abs(number); {
+	case size < 1e-9 || size >= 1<<53:
+		return fmt.Sprint(number)
+	case size < 1e-4:
+		return strings.TrimRight(strconv.FormatFloat(number, 'f', 12, 64), "0")
+	}
+	return strconv.FormatFloat(number, 'f', -1, 64)
 }

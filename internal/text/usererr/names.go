@@ -121,6 +121,9 @@ func (e *Error) Named(nameOf func(key string) Name) *Error {
 	return &changed
 }
 
+// MentionedKeys lists the paths of the settings in the statement.
+func (e *Error) MentionedKeys() []string { return e.statement.mentionedKeys(e.scope) }
+
 // within gives a quoted error the parts of the outer scope that it lacks.
 func (e *Error) within(outer scope) *Error {
 	changed := *e

@@ -3,6 +3,7 @@ package usererr
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -41,9 +42,19 @@ func List[E error](heading string, errs []E, numOmitted int) string {
 // no cause, because that would still hold the old text.
 func (e *Error) Edited(edit func(string) string) *Error {
 	edited := &Error{statement: fixedPhrase(edit(e.Statement())), flag: e.flag}
-	advised := e.Advice()
-	for _, line := range e.Remedies() {
-		edited = edited.withRemedy(remedy{phrase: fixedPhrase(edit(line)), isAdvice: line == advised.Text, adviceKey: advised.Key})
+	for _, r := range e.fixedRemedies() {
+		r.phrase = fixedPhrase(edit(r.String()))
+		edited = edited.withRemedy(r)
 	}
 	return edited
+}
+
+// WithRemediesOf adds those remedies of another error that e lacks.
+func (e *Error) WithRemediesOf(other *Error) *Error {
+	for _, r := range other.fixedRemedies() {
+		if !slices.Contains(e.Remedies(), r.String()) {
+			e = e.withRemedy(r)
+		}
+	}
+	return e
 }

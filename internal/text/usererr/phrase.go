@@ -66,6 +66,22 @@ func (p phrase) render(s scope, showsPlaces bool) string {
 	return fmt.Sprintf(p.format, args...)
 }
 
+func (p phrase) mentionedKeys(s scope) (keys []string) {
+	for _, arg := range p.args {
+		switch arg := arg.(type) {
+		case reference:
+			keys = append(keys, arg.path(s))
+		case Assignment:
+			keys = append(keys, arg.setting.path(s))
+		case phrase:
+			keys = append(keys, arg.mentionedKeys(s)...)
+		case *Error:
+			keys = append(keys, arg.within(s).MentionedKeys()...)
+		}
+	}
+	return keys
+}
+
 // quotedErrors returns the errors among the arguments.
 func (p phrase) quotedErrors(s scope) (quoted []*Error) {
 	for _, arg := range p.args {

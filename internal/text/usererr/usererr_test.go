@@ -52,13 +52,18 @@ func TestEachKindHasItsSentence(t *testing.T) {
 
 func TestAValueIsShownAsAUserWouldWriteIt(t *testing.T) {
 	for text, value := range map[string]any{
-		"20000000":  2e7,
-		"0.5":       new(0.5),
-		`"100%s\n"`: "100%s\n",
-		"empty":     "",
-		"not set":   (*int)(nil),
-		"2s":        2 * time.Second,
-		"a list":    Words("a list"),
+		"20000000":        2e7,
+		"30000000.5":      3e7 + 0.5,
+		"0.000000931323":  1000.0 / (1 << 30),
+		"1.0000000000001": 1 + 1e-13,
+		"1e-320":          1e-320,
+		"0":               0.0,
+		"0.5":             new(0.5),
+		`"100%s\n"`:       "100%s\n",
+		"empty":           "",
+		"not set":         (*int)(nil),
+		"2s":              2 * time.Second,
+		"a list":          Words("a list"),
 	} {
 		expect.Equal(t, text, Invalid("x", value, "100 %").Statement(), "x must be 100 %, but is "+text)
 	}
@@ -105,4 +110,22 @@ func TestAListIndentsRemediesBelowTheirStatements(t *testing.T) {
 	text := List("5 problems", []*Error{Missing("a").Remedy("Add a."), Missing("b")}, 3)
 
 	expect.Equal(t, "list", text, "5 problems:\n  no a was given.\n    Add a.\n  no b was given.\n  and 3 more")
+}
+
+func TestTheAdviceCoversEachAdvisedRemedyAndHasTheFirstKey(t *testing.T) {
+	inner := New("it is odd").Advise("", "Add --a.").Remedy("Wait.").Advise("b", "Run:\n    it --b")
+	err := Of(inner).Advise("c", "Add --c.")
+	all := err.Advice()
+
+	expect.Equal(t, "key", all.Key, "b")
+	expect.Equal(t, "lines", all.RemoveFrom(err.Error()), "it is odd.\n  Wait.")
+	expect.Equal(t, "one line", all.RemoveFrom(err.OneLine()), "it is odd. Wait.")
+	expect.Equal(t, "passed on", inner.WithRemediesOf(err).Advice(), all)
+}
+
+func TestOnlyTheStatementsKeysAreMentioned(t *testing.T) {
+	inner := Needs(This, Sibling("b").To(1)).Remedy("Remove %s.", Key("unmentioned"))
+	err := Of(inner).Because("%s is set", Key("c")).ForSetting("a").ForSetting("section.a")
+
+	expect.Equal(t, "keys", err.MentionedKeys(), []string{"section.a", "section.b", "c"})
 }
