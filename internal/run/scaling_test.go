@@ -35,7 +35,7 @@ func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 		want  string
 	}{
 		{[]Pool{pool(2, 16)}, ""},
-		{[]Pool{pool(2, 17)}, fmt.Sprintf("the target of 17*gives the fleet %d data-parallel ranks", 17*perInstance)},
+		{[]Pool{pool(2, 17)}, "the target of 17*gives the fleet 1,114,112 data-parallel ranks"},
 		{[]Pool{pool(8, 1), pool(2, 8)}, ""},
 		{[]Pool{pool(8, 1), pool(2, 9)}, "the target of 9"},
 	} {
