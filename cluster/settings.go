@@ -52,6 +52,18 @@ func CheckInstances(p *setting.Problems, field string, n int) {
 	invalid.CheckRange(p, field, n, 1, MaxInstances)
 }
 
+// checkBucketSize is [CheckInstances] for a bucket, whose number is also 0 if it was left out.
+func checkBucketSize(p *setting.Problems, field string, n int) {
+	if n != 0 {
+		CheckInstances(p, field, n)
+		return
+	}
+
+	noSize := usererr.Invalid(usererr.This, usererr.Words("missing or 0"), "from 1 to "+human.Count(MaxInstances)).
+		Remedy("Give the bucket its size, such as num_instances: 2.")
+	p.Add(invalid.Setting(field, n, noSize))
+}
+
 // CheckBuckets reports every invalid bucket as a [setting.Error] (docs/design/buckets.md 2).
 func CheckBuckets(buckets []BucketSettings) error {
 	var p setting.Problems
@@ -85,7 +97,7 @@ func CheckBuckets(buckets []BucketSettings) error {
 				fmt.Sprintf("at most %d, the input_length_max of bucket %s", *top, b.Name))
 		}
 		if !b.Paired() {
-			CheckInstances(&p, at+"num_instances", b.NumInstances)
+			checkBucketSize(&p, at+"num_instances", b.NumInstances)
 		}
 	}
 	if p.Err() == nil {

@@ -78,7 +78,7 @@ func TestALackOfMemoryKeepsItsTypeInEveryPool(t *testing.T) {
 func TestFlagsWithoutKeysAreNamedWhereTheyDecide(t *testing.T) {
 	for _, c := range []struct{ gpu, command, want string }{
 		{"rtx-4090", "qwen3-32b --cpu-offload-gb 50 --novel-flag 3", "not modelled: --cpu-offload-gb, --novel-flag"},
-		{"rtx-4090", "qwen3-32b --quantization bitsandbytes", "not modelled: --quantization. Fits in int4"},
+		{"rtx-4090", "qwen3-32b --quantization bitsandbytes", "not modelled: --quantization.\n  Use more GPUs for each instance, or smaller weights. Fits in int4"},
 		{"h100-sxm", "qwen3-8b --mamba-ssm-cache-dtype float16", "no Mamba states"},
 		{"h100-sxm", "qwen3.5-9b --mamba-ssm-cache-dtype int8", "does not model --mamba-ssm-cache-dtype"},
 		{"t4", "gemma-3-4b", "in float32"},

@@ -25,6 +25,11 @@ func (c *Config) withRetry(err error) error {
 
 		unreported := *c // its reading does not get the problems of this attempt
 		unreported.reading = new(*c.reading)
+
+		plainRefusal := *refusal
+		if lacksMemory(refusal) {
+			refusal.Wording = refusal.Message().Remedy(deploy.UntriedRemedy)
+		}
 		refusal.Cause = &deploy.Retry{
 			Cause:     refusal.Cause,
 			OwnedGPUs: c.serverText.gpus,
@@ -33,7 +38,7 @@ func (c *Config) withRetry(err error) error {
 				return pools, c.newProblem(err)
 			},
 			Amend: func(change func(*usererr.Error) *usererr.Error) *usererr.Error {
-				outsidePool := usererr.Of(refusal) // the remedies name the keys of all pools in full
+				outsidePool := usererr.Of(&plainRefusal) // the remedies name the keys of all pools in full
 				return c.reword(*refusal, change(outsidePool))
 			},
 		}

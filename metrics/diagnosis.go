@@ -12,7 +12,7 @@ import (
 
 // findings adds the findings that follow from the rows alone, in simulations and on real servers.
 func (t *Tally) findings(s *Summary, uses []Use) {
-	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, &s.Findings)
+	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
 	t.quarters.describe(s, t.setup.ClosedLoop)
 	for from, to := range poolsOf(uses) {
 		if s.isLopsided(s.PerInstance[from:to], uses[from:to]) {
@@ -54,7 +54,6 @@ var remedies = map[Reason]any{
 	NoBucket:    "widen a bucket's range to cover their prompt lengths",
 	NeedsBlocks: "give an instance more KV cache, with more GPUs or an FP8 cache",
 	NeedsBudget: "turn on chunked prefill, or raise the token budget",
-	MaxModelLen: advice.On("engine.max_model_len", "raise engine.max_model_len"),
 	QueueFull:   "add instances, or raise the limit of the queue",
 	TimeCap:     advice.On("limits.max_sim_time_ms", "raise limits.max_sim_time_ms"),
 	NoInstance:  "keep an instance working",
@@ -62,9 +61,18 @@ var remedies = map[Reason]any{
 	TooManyImages: "raise the server's --limit-mm-per-prompt, or under SGLang --limit-mm-data-per-request",
 }
 
+// longerContext says how to raise the context length. No key changes that of a real server.
+func longerContext(isMeasured bool) advice.Advice {
+	const key = "engine.max_model_len"
+	if isMeasured {
+		return advice.On(key, "raise the server's --max-model-len, or under SGLang --context-length")
+	}
+	return advice.On(key, "raise %s", key)
+}
+
 // findings adds the requests that the latencies leave out or that were cut short. A timed run has
 // a [Profile], which ends it on purpose. A run with a target counts lost requests as misses.
-func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
+func (a *Accounting) findings(timed, hasTarget, isMeasured bool, found *Findings) {
 	weightOfLost := func(lost int64) Weight {
 		if !hasTarget {
 			return Caution
@@ -72,7 +80,11 @@ func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
 		return WeightOfShare(lost, a.Offered)
 	}
 	remedy := func(reasons map[Reason]int64) any {
-		return cmp.Or[any](remedies[byFrequency(reasons)[0]], seeReasons)
+		commonestReason := byFrequency(reasons)[0]
+		if commonestReason == MaxModelLen {
+			return longerContext(isMeasured)
+		}
+		return cmp.Or[any](remedies[commonestReason], seeReasons)
 	}
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		found.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
@@ -94,7 +106,7 @@ func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
 	}
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		found.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
-			advice.On("engine.max_model_len", "raise engine.max_model_len"))
+			longerContext(isMeasured))
 	}
 }
 

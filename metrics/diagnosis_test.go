@@ -33,7 +33,7 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 			a.Rejected = c.n
 		}
 		var found Findings
-		a.findings(c.timed, c.target, &found)
+		a.findings(c.timed, c.target, false, &found)
 		expect.Says(t, c, told(found), c.want)
 	}
 }
@@ -195,4 +195,16 @@ func TestAPoolIsLopsidedIfAnInstanceIsBothUnderusedAndQuick(t *testing.T) {
 		pool := []InstanceSummary{{Requests: c.requests, MeanTTFTMs: c.ttftMs}, {Requests: 100, MeanTTFTMs: 1000}}
 		expect.Same(t, c, s.isLopsided(pool, []Use{{FromMs: c.fromMs}, {}}), c.want)
 	}
+}
+
+func TestFindingsOfARealServer(t *testing.T) {
+	a := Accounting{InTrace: 9, Offered: 9, Rejected: 1, Reasons: map[string]map[Reason]int64{
+		Rejected.String(): {MaxModelLen: 1},
+		Failed.String():   {ServerRefused: 1, TimedOut: 2},
+	}}
+	var found Findings
+	a.findings(false, false, true, &found)
+
+	expect.Says(t, "rejected", found[0].Text, "raise the server's --max-model-len")
+	expect.Says(t, "failed", found[1].Text, "(2 for a timeout, 1 for a refusal by the server)")
 }

@@ -143,6 +143,11 @@ func sizeIn(err error) *study.ModelSize {
 // problemsOf returns the outermost errors inside err that name a key or a flag, or that have advice.
 func problemsOf(err error) (problems []study.Problem) {
 	switch e := err.(type) {
+	case *otherRemedyError:
+		problem := soleProblem(e.cause)
+		problem.Text = e.Error()
+		problem.Advice = e.message.Advice()
+		return []study.Problem{problem}
 	case *keys.Problem:
 		return []study.Problem{{Key: e.Key, Flag: flagAt(e.At), Text: e.Text, Advice: e.Message().Advice()}}
 	case *setting.Error:

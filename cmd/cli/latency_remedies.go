@@ -15,6 +15,7 @@ import (
 // layoutFlagsByKey names the flags of `reprise latency show` that a remedy may change.
 var layoutFlagsByKey = map[string]string{
 	tunable.TensorParallel:   "--tp",
+	tunable.DataParallel:     "--dp",
 	tunable.PipelineParallel: "--pp",
 	tunable.ExpertParallel:   "--ep",
 	deploy.DCPKey:            "--dcp",
@@ -44,6 +45,7 @@ func (f *showFlags) withRemedies(err error) error {
 func (f *showFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
 	changed := *f
 	takeValue(&changed.deployment.TensorParallel, valuesByKey[tunable.TensorParallel])
+	takeValue(&changed.deployment.DataParallel, valuesByKey[tunable.DataParallel])
 	takeValue(&changed.settings.Pipeline, valuesByKey[tunable.PipelineParallel])
 	takeValue(&changed.settings.ExpertGPUs, valuesByKey[tunable.ExpertParallel])
 	takeValue(&changed.deployment.DecodeContextParallel, valuesByKey[deploy.DCPKey])

@@ -127,7 +127,11 @@ func (f *validateFlags) cases() ([]*accuracy.Case, error) {
 		for _, c := range cases {
 			sources[c.Source] = true
 		}
-		return nil, usererr.Unknown("--source", "source", f.source, sortedKeys(sources))
+
+		// The remedy has all names, however many, because no command lists them.
+		names := sortedKeys(sources)
+		unknown := usererr.Unknown("--source", "source", f.source, names)
+		return nil, withRemedy(unknown, "Use %s.", usererr.Or(names))
 	}
 	return chosen, nil
 }

@@ -63,6 +63,15 @@ func suggestSweep(err error, args []string) error {
 		sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
 }
 
+// offerOtherSearch lets a search for the most users offer searches in place of fixed loads, if the trace has no users.
+func offerOtherSearch(err error, searchedKey string) error {
+	if searchedKey != sweep.Users || soleProblem(err).Advice.Key != sweep.Scale {
+		return err
+	}
+	return withRemedy(err, "Replace it with --scale max for the highest multiple of the trace's users, "+
+		"or with --concurrency max for the most requests at a time.")
+}
+
 // gridWithMax returns the axes of a sweep, in which --rate max stands for --vary rate=max.
 func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 	grid, err := f.grid(cmd)

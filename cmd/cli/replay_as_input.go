@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -22,6 +24,11 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		if first := firstOfSeveralReplays(dir); first != "" {
 			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
+		if isSweepFolder(dir) {
+			return usererr.New("%s holds the results of a sweep, and is neither a trace nor a run", dir).
+				Remedy("Give the trace or the configuration that the sweep ran, with the settings of one of its rows.").
+				Remedy("To draw the results, run: reprise report %s --html sweep.html", shell.Quote(dir))
+		}
 
 		prediction := filepath.Join(dir, rundir.PredictionFolder)
 		if strings.HasPrefix(filepath.Base(dir), "repetition-") {
@@ -32,6 +39,10 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		}
 	}
 	return nil
+}
+
+func isSweepFolder(dir string) bool {
+	return input.Exists(filepath.Join(dir, study.SweepFile)) && input.Exists(filepath.Join(dir, study.ResultsFile)) && !isRun(dir)
 }
 
 // firstOfSeveralReplays returns the first run in a folder of repetitions or of two sides, and otherwise "".

@@ -54,7 +54,8 @@ func (f *retokenizeFlags) check() error {
 	_, badDate := time.Parse(time.DateOnly, f.date)
 	switch {
 	case f.in.settings.Tokenizer == "":
-		return usererr.Missing("tokenizer").Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.")
+		return usererr.Missing("tokenizer").Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.").
+			Remedy("The trace must have text too: use a chat log, a trajectory or a recording without --redact.")
 	case f.onRefused != live.Refuse && f.onRefused != live.Reject:
 		return usererr.Invalid("--on-refused", f.onRefused, "refuse or reject")
 	case f.context < 0:

@@ -133,17 +133,16 @@ func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 		return
 	}
 	if s.seen == nil {
-		s.seen = map[string]string{}
+		s.seen = map[string]keyAt{}
 	}
 	for _, e := range entries(n) {
 		key, at := keyText(e), s.at(e.Key)
 		full := r.resolveTyped(join(path, key), s.at(e.Value))
 		if first, twice := s.seen[full]; twice {
-			r.refuse(s.origin(e.Key), join(path, key), usererr.New("%s is given twice", usererr.This).
-				Remedy("Remove it here or at %s.", first))
+			r.refuse(s.origin(e.Key), join(path, key), givenTwice(join(path, key), first))
 			continue
 		}
-		s.seen[full] = at
+		s.seen[full] = keyAt{join(path, key), at}
 		field, ok := find(v, strings.TrimPrefix(full, join(path, "")))
 		if !ok && full != join(path, key) { // an alias of a key in another section
 			field, ok = r.target(s, full)
@@ -154,6 +153,19 @@ func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 		}
 		r.bind(s, e.Value, field, full)
 	}
+}
+
+// givenTwice refuses a key that a mapping has had before, perhaps under another name.
+func givenTwice(typedKey string, first keyAt) *usererr.Error {
+	if typedKey == first.key {
+		return usererr.New("%s is given twice", usererr.This).Remedy("Remove it here or at %s.", first.at)
+	}
+
+	otherName := bracketed(first.key)
+	if !strings.HasPrefix(first.at, "--") {
+		otherName += " (" + first.at + ")"
+	}
+	return usererr.New("%s is given twice, because %s is another name for it", usererr.This, otherName).Remedy("Remove one of them.")
 }
 
 // sectionMismatch is [mismatch] for a section, or for the whole document if path is "".

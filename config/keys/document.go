@@ -154,7 +154,7 @@ type source struct {
 	argument bool
 	kind     Kind
 	anchors  map[string]ast.Node
-	seen     map[string]string // where each key stands, while a mapping is bound
+	seen     map[string]keyAt // how each key was typed and where, while a mapping is bound
 }
 
 // origin returns the origin of a node, or of the whole source for nil.

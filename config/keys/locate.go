@@ -57,6 +57,7 @@ func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGive
 	})
 
 	// A key that the statement leaves out stands before it, unless a flag set it, which is in sight on the command line.
+	// A key that a search has set is left out too, since the user never gave it.
 	mentionedKeys := message.MentionedKeys()
 	mentionsKey := slices.Contains(mentionedKeys, key)
 	mentionsPart := slices.ContainsFunc(mentionedKeys, func(other string) bool { return isBelow(other, key) })
@@ -65,7 +66,7 @@ func (r *Reading) problemOf(origin Origin, key string, name usererr.Name, isGive
 
 	switch {
 	case mentionsKey || !isGiven:
-	case isSetByFlag:
+	case isSetByFlag, origin.Kind == Searched:
 		name.Place = ""
 	case !mentionsPart:
 		message = usererr.New("%s: %w", name.Text, message)

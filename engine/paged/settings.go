@@ -190,7 +190,7 @@ func checkVLLM(p *setting.Problems, s *engine.Settings) {
 		p.Check(s.Speculative.NumTokens < budget, "speculative.num_speculative_tokens", s.Speculative.NumTokens,
 			fmt.Sprintf("less than a forward pass's budget of %d tokens", budget))
 	}
-	if s.MaxModelLen == nil {
+	if s.MaxModelLen == nil || *s.MaxModelLen < 1 { // an invalid length has its own problem
 		return
 	}
 

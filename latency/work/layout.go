@@ -120,14 +120,30 @@ func badSize(key string, size int, format string, args ...any) error {
 	return &invalid.Layout{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
 }
 
+// checkRanges refuses a parallel size that no model can have.
+func (l Layout) checkRanges() error {
+	const rule = "be from 1 to 4,096"
+	isOutside := func(size int) bool { return size < 1 || size > 1<<12 }
+
+	switch {
+	case isOutside(l.TP):
+		return badSize("engine.tensor_parallel_size", l.TP, rule)
+	case isOutside(l.DP):
+		return badSize("engine.dp_size", l.DP, rule)
+	case isOutside(l.PP):
+		return badSize("latency.pipeline_parallel_size", l.PP, rule)
+	case isOutside(l.ExpertTP) || isOutside(l.ExpertEP): // they may follow from the others
+		return usererr.New("each parallel size must %s, but the layout has TP %d, DP %d, PP %d, EP %d and expert TP %d",
+			rule, l.TP, l.DP, l.PP, l.ExpertEP, l.ExpertTP)
+	}
+	return nil
+}
+
 // check returns an error if the layout cannot shard the model.
 func (d *Deployment) check() error {
 	l := d.Layout
-	for _, n := range []int{l.TP, l.DP, l.PP, l.ExpertTP, l.ExpertEP} {
-		if n < 1 || n > 1<<12 {
-			return usererr.New("each parallel size must be from 1 to 4,096, but the layout has TP %d, DP %d, PP %d, EP %d and expert TP %d",
-				l.TP, l.DP, l.PP, l.ExpertEP, l.ExpertTP)
-		}
+	if err := l.checkRanges(); err != nil {
+		return err
 	}
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
 		return badSize("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)

@@ -65,16 +65,39 @@ func Flag(axis string) string { return strings.TrimPrefix(axis, "arrival.") }
 type Mismatch struct {
 	Key, Is, Was string
 	Dir          string // run folder of the earlier load
+	Name         string // under which the user gave the setting, if that is not Key
 }
 
 func (m *Mismatch) Error() string { return m.Message().Error() }
 
 // Message returns the error as a statement and its remedy.
 func (m *Mismatch) Message() *usererr.Error {
-	return usererr.New("the loads of a sweep must be comparable, but %s is %s, and was %s in %s",
-		m.Key, cmp.Or(m.Is, "not set"), cmp.Or(m.Was, "not set"), m.Dir).
+	const rule = "the loads of a sweep must be comparable"
+	if fileFact, isOfFile := strings.CutPrefix(m.Key, fileFactsPrefix); isOfFile {
+		number, _, _ := strings.Cut(fileFact, ".")
+		return usererr.New("%s, but file %s of the trace differs from what was replayed in %s", rule, number, m.Dir).
+			Remedy("Use the earlier trace, or start a new sweep with another --out.")
+	}
+
+	return usererr.New("%s, but %s is %s, and was %s in %s", rule, cmp.Or(m.Name, m.Key), m.withUnit(m.Is), m.withUnit(m.Was), m.Dir).
 		Remedy("Use the earlier value, or start a new sweep with another --out.")
 }
+
+// withUnit words a value of the setting. A time gets the unit in which its key ends.
+func (m *Mismatch) withUnit(value string) string {
+	switch {
+	case value == "":
+		return "not set"
+	case strings.HasSuffix(m.Key, "_ms"):
+		return value + "ms"
+	case strings.HasSuffix(m.Key, "_s") && !strings.HasSuffix(m.Key, "_per_s"):
+		return value + "s"
+	}
+	return value
+}
+
+// fileFactsPrefix precedes the number of a trace's file in the keys of its facts.
+const fileFactsPrefix = "trace.files."
 
 // facts are values that must agree between loads, by their dotted keys.
 type facts map[string]string
@@ -132,7 +155,7 @@ func (w *Work) facts() facts {
 	f := settingFacts(w.Settings, w.Axis)
 	f.add("trace", w.Reading)
 	for i, file := range w.Files {
-		f.add(fmt.Sprint("trace.files.", i+1), file)
+		f.add(fmt.Sprint(fileFactsPrefix, i+1), file)
 	}
 	return f
 }

@@ -34,7 +34,7 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	} {
 		for _, axis := range axes {
 			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
-				return nil, usererr.New("%s cannot be varied", key).Because("the times of %s do not depend on it", l.Path).At(axis.At).
+				return nil, sweep.CannotVary(&axis, key).Because("the times of %s do not depend on it", l.Path).
 					Remedy("Remove it, or give variants that each set latency.path too.")
 			}
 		}

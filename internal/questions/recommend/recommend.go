@@ -154,7 +154,7 @@ func checkQuestion(q *Question) error {
 	for _, key := range []string{"trace", "arrival", "limits", "sla", "metrics", "cluster.scaling", "cluster.faults"} {
 		for _, axis := range axes {
 			if (sweep.Grid{axis}).Sets(q.Base, key) {
-				return usererr.New("%s cannot be varied", axis.Name).At(axis.At).
+				return sweep.CannotVary(&axis, axis.Name).
 					Because("all candidates are fixed fleets with the same traffic and SLO").
 					Remedy("Remove it, or use reprise sweep, which varies any key.")
 			}
@@ -162,7 +162,7 @@ func checkQuestion(q *Question) error {
 	}
 	for _, axis := range axes {
 		if space.IsCount(axis.Name) {
-			return usererr.New("%s cannot be varied", axis.Name).Because("the search sets the numbers of instances").At(axis.At).
+			return sweep.CannotVary(&axis, axis.Name).Because("the search sets the numbers of instances").
 				Remedy("Remove it. To limit the fleet, use --max-gpus.")
 		}
 	}

@@ -24,6 +24,10 @@ func WithRemedies(err error) error {
 	}
 
 	sentences := Remedies(retry)
+	if sentences == nil {
+		return err
+	}
+
 	plainText := err.Error()
 	plain := usererr.Of(err)
 	amended := retry.Amend(func(message *usererr.Error) *usererr.Error { return appendRemedies(message, sentences) })
@@ -33,7 +37,9 @@ func WithRemedies(err error) error {
 
 	// An error around the amended one has copied its text.
 	lines := amended.Remedies()
-	return appendRemedies(plain, lines[len(lines)-len(sentences):])
+	earlierLines := slices.DeleteFunc(plain.Remedies(), func(line string) bool { return line == deploy.UntriedRemedy })
+	statement := usererr.New("%s", plain.Statement()).OfFlag(plain.Flag()).Wrap(err)
+	return appendRemedies(statement, slices.Concat(earlierLines, lines[len(lines)-len(sentences):]))
 }
 
 func appendRemedies[S any](message *usererr.Error, sentences []S) *usererr.Error {

@@ -141,7 +141,18 @@ func TestRemediesReachTheMessageAndTheProblem(t *testing.T) {
 				err = fmt.Errorf("fleet.yaml: %w", err)
 			}
 
+			const untried = "Use more GPUs for each instance"
+			lacksMemory := !strings.Contains(settings, "size=3")
+			if strings.Contains(err.Error(), untried) != lacksMemory {
+				t.Errorf("%s: got %q, want the general remedy only for a lack of memory", settings, err)
+			}
+
 			err = WithRemedies(err)
+			isCopiedList := isWrapped && strings.Contains(settings, "limits")
+			if strings.Contains(err.Error(), untried) && !isCopiedList {
+				t.Errorf("%s: got %q, want only the tried remedies", settings, err)
+			}
+
 			problem, _ := errors.AsType[*keys.Problem](err)
 			if strings.Count(err.Error(), want) != 1 || strings.Count(problem.Text, want) != 1 {
 				t.Errorf("%s: got %q with the problem %q, want %q once in each", settings, err, problem.Text, want)

@@ -75,11 +75,11 @@ func (g Grid) Check(base *config.Base) error {
 			labels[v.Label] = true
 			for _, leaf := range changed.Changes(base) {
 				if keys.Within(leaf.Path, "output") {
-					return usererr.New("%s cannot be varied, because trials write no files", leaf.Path).At(axis.At).
+					return CannotVary(axis, leaf.Path).Because("trials write no files").
 						Remedy("Vary another setting.")
 				}
 				if leaf.Path == Attain {
-					return usererr.New("%s cannot be varied, because all trials have the same target", leaf.Path).At(axis.At).
+					return CannotVary(axis, leaf.Path).Because("all trials have the same target").
 						Remedy("Set it once with --attain. Each row shows its own attainment.")
 				}
 				if other := owner[leaf.Path]; other != nil && other != axis {
@@ -162,6 +162,15 @@ func subjectOf(axis *keys.Axis) string {
 		return "this setting"
 	}
 	return axis.Name
+}
+
+// CannotVary refuses a key that an axis sets. It names the key unless the place of the axis does.
+func CannotVary(axis *keys.Axis, key string) *usererr.Error {
+	subject := key
+	if key == axis.Name {
+		subject = subjectOf(axis)
+	}
+	return usererr.New("%s cannot be varied", subject).At(axis.At)
 }
 
 // checkAxisName refuses an axis with the name of an earlier one, or of a column of the results.

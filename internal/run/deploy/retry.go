@@ -13,6 +13,9 @@ func DependsOnLayout(err error) bool {
 	return errors.As(err, new(*capacity.Shortage)) || errors.As(err, new(*invalid.Layout))
 }
 
+// UntriedRemedy is the remedy for a lack of memory until [Retry].Amend puts tried settings in its place.
+const UntriedRemedy = "Use more GPUs for each instance, or smaller weights."
+
 // Retry is the cause of an error that depends on the layout. With it, a front end can try other settings before it
 // prints the error. Searches meet such errors often, and pay nothing for that.
 type Retry struct {

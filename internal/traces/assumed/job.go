@@ -41,9 +41,8 @@ func checkJob(a *workload.Settings, limits workload.Limits) error {
 	calls := *cmp.Or(limits.Requests, new(0))
 	limit := usererr.Key("limits.requests")
 	if calls < 1 || calls > mostCalls {
-		job := usererr.Words("a batch job (%s)", usererr.This.To(a.Process))
 		size := usererr.Words("its size as %s, from 1 to %s requests", limit, human.Count(mostCalls))
-		needsSize := usererr.Needs(job, size).
+		needsSize := usererr.Needs("a batch job (a burst of arrivals)", size).
 			Remedy("Add a size such as %s, or give a steady load instead, such as %s.", limit.To(1000), usererr.Key("arrival.rate").To(2))
 		p.Add(invalid.Setting("arrival.process", a.Process, needsSize))
 	}

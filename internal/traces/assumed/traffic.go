@@ -99,8 +99,15 @@ func (t *Traffic) checkCachedShare() error {
 		return nil
 	}
 
-	message := usererr.Invalid(usererr.This, t.Cached, "a share from 0 to 0.99, or from 0% to 99%")
-	if t.Cached > 1 && t.Cached <= 100*mostCached {
+	// A smaller number may have had its sign, as 120% has become 1.2 by now.
+	const leastBarePercentage = 10
+	var shownShare any = t.Cached
+	if t.Cached > 0 && t.Cached < leastBarePercentage {
+		shownShare = usererr.Words("%.10g (%.10g%%)", t.Cached, 100*t.Cached)
+	}
+
+	message := usererr.Invalid(usererr.This, shownShare, "a share from 0 to 0.99, or from 0% to 99%")
+	if t.Cached >= leastBarePercentage && t.Cached <= 100*mostCached {
 		message = message.Remedy("For a percentage, write %s.", usererr.This.To(fmt.Sprintf("%v%%", t.Cached)))
 	}
 	return invalid.Setting("cached", t.Cached, message)
