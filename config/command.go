@@ -132,7 +132,8 @@ func (s servers) apply(given *Sources) error {
 		return s.applyDeployment(given)
 	case given.Workload != "":
 		return usererr.Needs("--workload", deploymentFlag).Because("it names one of the servers in that file").
-			Remedy("Add %s FILE, or remove --workload. A trace file needs no flag.", deploymentFlag)
+			Remedy("Add that file, or remove --workload.").
+			Advise("", "Give a manifest as %s FILE. A trace file needs no flag.", deploymentFlag)
 	case given.ServerCommand == "":
 		return nil
 	}

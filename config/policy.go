@@ -100,7 +100,7 @@ func (ps policies) missingProgram(role string) *usererr.Error {
 			Remedy("Add %s with the command of that program, or choose a built-in policy.", policyFlag)
 	}
 	return usererr.New("%s is program, which needs %s", usererr.This, policyFlag).Because("a configuration never starts a program").
-		Remedy("Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
+		Advise("", "Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
 }
 
 // check refuses roles that no program takes, and values that cannot be sent to it.

@@ -83,7 +83,7 @@ var builders = []Builder{{
 	Name: Program, Doc: "ask the program that --policy starts", Keys: []string{"min", "max", "interval_ms", "startup_ms"},
 	New: func(Setup) (Policy, error) {
 		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, Program), "a program that scales").
-			Remedy("Add its command, such as --policy 'python3 my_scaler.py'.")
+			Advise("", "Add its command, such as --policy 'python3 my_scaler.py'.")
 		return nil, invalid.Setting("policy", Program, needs)
 	},
 }}

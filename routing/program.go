@@ -18,7 +18,7 @@ func init() {
 type noProgram struct{}
 
 var errNoProgram = usererr.New("the router is a program, but none was given").
-	Remedy("Add its command, such as --policy 'python3 my_router.py'.")
+	Advise("", "Add its command, such as --policy 'python3 my_router.py'.")
 
 func (noProgram) Needs() Needs { return Views }
 

@@ -55,7 +55,7 @@ func refuseUntimed(t trace.Trace) error {
 
 		untimed := usererr.New("the trace has no arrival time for %s of its %s (the first is %q, line %d)",
 			human.Count(float64(r.Untimed)), human.Plural(r.Tasks, human.Task(r.Calls == r.Tasks)), name, task.Nodes[0].Line).
-			Remedy("Set the load with %s or %s, or run a batch job with %s.",
+			Advise("", "Set the load with %s or %s, or run a batch job with %s.",
 				usererr.Key("arrival.rate").To(2), usererr.Key("arrival.concurrency").To(8), usererr.Key("arrival.process").To("burst")).
 			Remedy("If each row stands for many requests, leave out the file, and give %s, %s and %s.",
 				usererr.Key("trace.input"), usererr.Key("trace.output"), usererr.Key("arrival.rate"))

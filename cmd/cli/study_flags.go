@@ -312,7 +312,7 @@ func (f *studyFlags) ended(stderr io.Writer, err error) error {
 		remark(stderr, "interrupted: "+f.kept())
 		return errInterrupted
 	}
-	return fail(usererr.Of(err).Remedy("%s", human.Sentence(f.kept())))
+	return fail(usererr.Of(err).Advise("", "%s", human.Sentence(f.kept())))
 }
 
 // jsonOf returns what printJSON prints.

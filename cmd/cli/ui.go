@@ -6,7 +6,6 @@ import (
 	"os/signal"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/show/ui"
 )
@@ -36,7 +35,7 @@ Exit codes: 0 after Ctrl-C, 1 the server failed, 2 bad command line, or the port
 			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 			defer stop()
-			server, err := ui.Listen(ctx, ui.Options{Program: program, Port: port, Runs: args, Flags: pageCommandFlags(cmd.Root())})
+			server, err := ui.Listen(ctx, ui.Options{Program: program, Port: port, Runs: args})
 			if err != nil {
 				return err
 			}
@@ -48,15 +47,4 @@ Exit codes: 0 after Ctrl-C, 1 the server failed, 2 bad command line, or the port
 	}
 	cmd.Flags().IntVar(&port, "port", 0, "listen on port `N` of 127.0.0.1 (default: a free one)")
 	return cmd
-}
-
-// pageCommandFlags lists the flags of the commands that the page runs.
-func pageCommandFlags(root *cobra.Command) (names []string) {
-	for _, command := range root.Commands() {
-		switch command.Name() {
-		case "simulate", "sweep", "recommend", "explain", "fit":
-			command.Flags().VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
-		}
-	}
-	return names
 }

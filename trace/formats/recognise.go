@@ -42,7 +42,7 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 		names = append(names, f.Name)
 	}
 	return nil, usererr.New("the file fits the formats %s alike", usererr.And(names)).At(in.Name()).
-		Remedy("Say which it is, such as --format %s.", names[0])
+		Advise("", "Say which it is, such as --format %s.", names[0])
 }
 
 // candidates returns the formats that match head and are not overridden by another match.

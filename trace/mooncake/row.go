@@ -173,7 +173,8 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 	case blockSizeField:
 		if size := s.Count(wantTokens); int(size) != r.format.blockSize {
 			message := usererr.Invalid(usererr.This, size, fmt.Sprintf("%d, the block size of the trace", r.format.blockSize)).
-				Advise("trace.block_size", "Give all rows the same block_size, and remove a --block-size that differs from it.")
+				Remedy("Give all rows the same block_size.").
+				Advise("trace.block_size", "Remove a --block-size that differs from it.")
 			s.Refuse("", fmt.Sprint(size), message.Expectation(), message)
 		}
 	case coverField:

@@ -164,7 +164,8 @@ func (r *reader) isRequest(f *file, w *row) error {
 		n, ok := f.Whole(text, f.means[requestCount][0])
 		if ok && n > 1 {
 			message := usererr.New("%s is %d, so the row sums up requests whose own times and lengths are lost", usererr.This, n).
-				Advise("trace.rows", "Export a row for each request, or add --rows plain to take each row as one request.")
+				Remedy("Export a row for each request.").
+				Advise("trace.rows", "Or add --rows plain to take each row as one request.")
 			return w.at.Fault(f.nameOf(requestCount), text, "1").Worded(message)
 		}
 	}

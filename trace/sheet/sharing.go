@@ -44,7 +44,8 @@ func (c *census) chooseSharing(o *Options, report *trace.Report) (sharing, error
 	switch {
 	case s.source == SharingLogged && s.prefix > 0:
 		message := usererr.Conflict(usererr.This, "a log that has cached tokens").
-			Remedy("Remove it, or ignore the cached tokens with --sharing none or --sharing sessions.")
+			Remedy("Remove it.").
+			Advise("", "Or ignore the cached tokens with --sharing none or --sharing sessions.")
 		return s, invalid.Setting("shared_prefix", s.prefix, message)
 	case s.source == SharingLogged && len(s.turns) > 0:
 		report.Summary = fmt.Sprintf("shared prefixes from logged sessions and cached tokens (%s)", share)

@@ -64,7 +64,8 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	hasOwnPools := written.Cluster.Buckets != nil || written.Cluster.Prefill != nil
 	if !namesHardware && !hasOwnPools {
 		return nil, usererr.New("the model and the GPU of the measured servers were not given").
-			Remedy("Add them, such as %s. --server-command or --config can also describe the servers.", example.HardwareFlags)
+			Remedy("Add them, such as %s.", example.HardwareFlags).
+			Advise("", "Or describe the servers with --server-command or --config.")
 	}
 	point, err := base.Resolve()
 	if err != nil {

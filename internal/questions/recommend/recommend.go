@@ -147,7 +147,7 @@ func checkQuestion(q *Question) error {
 		if b := sla.For(class); b.TTFTMs == nil && b.E2EMs == nil && b.ITLMs != nil && !sla.BoundsTasks() {
 			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", b).
 				Because("a fleet could meet it while requests wait for minutes").
-				Remedy("Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *b.ITLMs)
+				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *b.ITLMs)
 		}
 	}
 	axes := slices.Concat(q.Axes, q.Also)

@@ -1,7 +1,6 @@
 package sweep
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -151,11 +150,15 @@ func Refusal(err error) *study.Trial {
 	remedy := usererr.Of(err).Advice()
 	if problems, ok := err.(keys.Problems); ok {
 		for _, p := range problems {
-			remedy = cmp.Or(remedy, p.Message().Advice())
+			remedy = remedy.And(p.Message().Advice())
 		}
 	}
 
-	remedy.Text = asClause(remedy.Text)
+	var clauses []string
+	for line := range strings.Lines(remedy.Text) {
+		clauses = append(clauses, asClause(line))
+	}
+	remedy.Text = strings.Join(clauses, "\n")
 	return &study.Trial{Status: study.Refused, Reason: Reason(err), ReasonAdvice: remedy}
 }
 

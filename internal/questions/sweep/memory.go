@@ -46,7 +46,8 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 
 	return usererr.New("the trace does not fit in memory: about %s requests need %.1f GiB, but %v",
 		human.Count(toDigits(calls, 2)), need/liveShare/(1<<30), limit).
-		Remedy("Use its busiest part. With your file and the flags for reading it, run: "+
+		Remedy("Use its busiest part.").
+		Advise("", "With your file and the flags for reading it, run: "+
 			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", from, fits)
 }
 

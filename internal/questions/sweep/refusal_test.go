@@ -15,3 +15,9 @@ func TestAFindingOnARefusedTrialKeepsTheAdviceOfItsError(t *testing.T) {
 	expect.Equal(t, "key", finding.Advice.Key, "trace.tokenizer")
 	expect.Equal(t, "text without advice", finding.Advice.RemoveFrom(finding.Text), "It cannot run: the calls are text.")
 }
+
+func TestAReasonCanLoseSeveralRemedies(t *testing.T) {
+	trial := Refusal(usererr.New("it is odd").Advise("", "Add --a.").Remedy("Wait.").Advise("", "Add --b."))
+
+	expect.Equal(t, "reason without advice", trial.ReasonAdvice.RemoveFrom(trial.Reason), "it is odd. Wait")
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -50,6 +51,9 @@ type Point struct {
 	Expected      *metrics.Expected `json:"expected,omitempty"`
 	Job           *Job              `json:"job,omitempty"`
 	Findings      metrics.Findings  `json:"findings,omitempty"` // only in the points of a sweep that are not slower
+
+	// ReasonAdvice is the part of Reason that only a command line can follow.
+	ReasonAdvice advice.Advice `json:"reason_advice,omitzero"`
 }
 
 // Point returns a row without its labels and its load.
@@ -64,7 +68,7 @@ func (r *Row) Point(target *Target) Point {
 		job = nil
 	}
 	return Point{
-		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, Meets: r.verdict(target),
+		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, ReasonAdvice: r.ReasonAdvice, Meets: r.verdict(target),
 		Attainment: r.Attainment, Latency: r.LatencyAt(target),
 		Overloaded: r.Verdict(target) == slo.Overloaded,
 		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,

@@ -23,7 +23,8 @@ var (
 	errMergedService = usererr.New("the service is put together from several definitions").
 				Remedy(`Give the output of "docker compose config".`)
 	errNotMounted = usererr.New("the server reads a file that no ConfigMap or volume of the manifests holds").
-			Advise("", "Add its ConfigMap as another --deployment, or give the command with --server-command.")
+			Remedy("Add the file of its ConfigMap, or give the command with --server-command.").
+			Advise("", "Give each file its own --deployment.")
 
 	errShellSyntax = usererr.New("the command is not valid shell syntax").
 			Remedy(script.SyntaxRemedy)

@@ -234,7 +234,8 @@ var (
 	errUnmeasured = usererr.New("the file has no measured times").
 			Remedy("Give a request log with each request's arrival time and a column such as ttft_ms or latency_ms.")
 	errNoTimes = errUnmeasured.
-			Advise("", "Name another column with --column ttft=NAME, or give a benchmark's result (see reprise fit --help).")
+			Advise("", "Name another column with --column ttft=NAME.").
+			Remedy("Or give a benchmark's result (see reprise fit --help).")
 )
 
 // whyUnmeasured returns the error for a trace without measured times. A reader takes those only beside arrivals, so

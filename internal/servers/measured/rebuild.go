@@ -73,7 +73,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 		return nil, usererr.New("no request of the benchmark completed").Remedy(giveCompletedRequests)
 	case pace.Rate == 0 && pace.Concurrency == 0:
 		return nil, usererr.New("the file does not say how its requests were sent").OfFlag("--rate").
-			Remedy("Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
+			Advise("", "Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
 	case r.requests == nil && !(usable(r.input) && usable(r.output)):
 		return nil, usererr.New("the file lacks the lengths of its prompts or outputs").
 			Remedy("Give a result that has its input and output token counts, or that lists each request.")

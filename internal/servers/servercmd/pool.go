@@ -131,7 +131,8 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 		return nil, ErrUnreadTRTLLM
 	case len(pools) == 0:
 		return nil, usererr.New("the command starts no known server").
-			Remedy("Give the whole command in quotes, such as 'vllm serve MODEL -tp 4', and not a script that wraps it.").
+			Remedy("Give the whole command, such as 'vllm serve MODEL -tp 4', and not a script that wraps it.").
+			Advise("", "Put it in quotes.").
 			Remedy("Use vllm serve, python -m vllm.entrypoints.openai.api_server, sglang serve, " +
 				"python -m sglang.launch_server or trtllm-serve.")
 	case len(pools) == 1:

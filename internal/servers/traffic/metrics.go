@@ -217,7 +217,8 @@ func (f *fleet) noSeries() error {
 		return askForOneMatch(usererr.New("no series matches, but there are %s", found))
 	}
 	return usererr.New("no series of %s was found", usererr.Or(namesOf(finished))).
-		Advise("", "Choose a --period and a --match that cover the raw samples of vLLM, or of SGLang started with --enable-metrics.")
+		Remedy("Query the raw samples of vLLM, or of SGLang started with --enable-metrics.").
+		Advise("", "Choose a --period and a --match that cover them.")
 }
 
 // observation returns what has been collected, unless that is too little to rebuild requests from.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,36 +15,25 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// settingName matches a key or a flag.
-var settingName = regexp.MustCompile(`--[a-z-]+|\b[a-z]+(\.\w+)+`)
-
-// inOwnWords returns a finding's text without its advice for the command line. Other mentions of a field's
-// key or flag become its label, unless the engines have that flag too.
-func (v values) inOwnWords(message string, a advice.Advice) string {
-	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), func(name string) string {
-		for _, f := range append(v.fieldsOf(letters[0]), lineField) {
-			if f.sets(name) || (f.hasFlag(name) && !f.isEngineFlag()) {
-				return f.quotedLabel()
-			}
-		}
-		return name
-	})
-}
-
-// logErrorText returns the refusal of a log in the page's words.
-func (s *Server) logErrorText(form values, r *refusal) string {
-	message := r.Message
-	for _, p := range r.Problems {
-		if inputField.sets(p.Advice.Key) {
-			message = strings.Replace(message, p.Advice.Text, "Enter your load and its mean lengths under “Traffic” instead.", 1)
+// errorText returns the whole message of a refusal in the page's words.
+func (v values) errorText(x string, r *refusal) string {
+	var all advice.Advice
+	if !r.needsMatch() { // the advice then says what to enter as the labels
+		for _, p := range r.Problems {
+			all = all.And(p.Advice)
 		}
 	}
-	return withCapital(s.catalogue.errorWording(form, letters[0]).reword(message))
+
+	text := withCapital(v.namedFields(x).inOwnWords(r.Message, all))
+	if inputField.sets(all.Key) {
+		text += "\n  Enter your load and its mean lengths under “Traffic” instead."
+	}
+	return text
 }
 
 // refusedTrial shows why a trial of a setup did not run.
-func (q *question) refusedTrial(x, reason string) g.Node {
-	return problem(withCapital(q.catalogue.errorWording(q.values, x).rewordReason(reason)))
+func (q *question) refusedTrial(x string, p *study.Point) g.Node {
+	return problem(withCapital(q.namedFields(x).inOwnWords(p.Reason, p.ReasonAdvice)))
 }
 
 // follow returns the button that follows advice on a setup or leads to its field, or nil if there is no such field.
@@ -91,7 +79,8 @@ func (q *question) change(x string, settings map[string]string) g.Node {
 
 // finding shows a finding about a setup.
 func (q *question) finding(x, class string, f metrics.Finding) g.Node {
-	return h.P(h.Class(class), g.Text(q.inOwnWords(f.Text, f.Advice)+" "), q.follow(x, cmp.Or(f.Advice, advice.Advice{Key: f.Setting})))
+	text := q.namedFields(x).inOwnWords(f.Text, f.Advice)
+	return h.P(h.Class(class), g.Text(text+" "), q.follow(x, cmp.Or(f.Advice, advice.Advice{Key: f.Setting})))
 }
 
 // weighty shows the findings that are more than notes.
@@ -114,35 +103,33 @@ func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 // commandProblem shows one problem of a setup's command, with the button that follows its advice.
 func (q *question) commandProblem(x string, p study.Problem) g.Node {
 	f, hasField := q.fieldAtFault(x, p)
-	if p.Advice.Text == "" && p.Key == modelField.key && !q.takesModel(x) {
+	if p.Advice.Key == "" && p.Key == modelField.key && !q.takesModel(x) {
 		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
 		p.Advice.Key = p.Key
 	}
 
-	button := q.follow(x, p.Advice)
-	if button != nil {
-		p.Text = strings.Replace(p.Text, p.Advice.Text, "", 1)
+	fields := q.namedFields(x)
+	switch {
+	case f.hasFlag(p.Flag):
+		fields[p.Flag] = f
+	case p.Key != "" && !hasField:
+		fields.forgetKeys()
+		p.Text = strings.TrimPrefix(p.Text, p.Flag+": ") // the page has passed the user's file with this flag
 	}
-
-	wording := q.catalogue.errorWording(q.values, x)
-	wording.keepsKeys = p.Key != "" && !hasField
-	if lineField.hasFlag(p.Flag) || p.Flag == deploymentFlag {
-		wording = wording.withoutEngineFlags()
-	}
-	text := wording.reword(p.Text)
+	text := fields.inOwnWords(p.Text, p.Advice)
 
 	// The setting at fault is named once.
 	subject := p.Key
 	if hasField {
 		subject = f.quotedLabel()
 	}
-	if p.Advice == (advice.Advice{}) && !strings.Contains(text, subject) {
+	if p.Advice.Key == "" && !strings.Contains(text, subject) {
 		text = subject + ": " + text
 	}
 	if subject == "" || !strings.HasPrefix(text, subject) {
 		text = withCapital(text)
 	}
-	return g.Group{h.P(h.Class("problem"), g.Text(text+" "), button), g.If(hasField, faulty(f.name))}
+	return g.Group{h.P(h.Class("problem"), g.Text(text+" "), q.follow(x, p.Advice)), g.If(hasField, faulty(f.name))}
 }
 
 func (q *question) fieldAtFault(x string, p study.Problem) (f field, ok bool) {

@@ -60,9 +60,9 @@ func (u *setup) outcome(q *question) g.Node {
 		return u.wouldNotStart(q)
 	case u.refusesLoad():
 		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)),
-			q.refusedTrial(u.letter, p.Reason), faulty(q.loadField().name)}
+			q.refusedTrial(u.letter, p), faulty(q.loadField().name)}
 	case !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), q.refusedTrial(u.letter, p.Reason)}
+		return g.Group{verdict(bad, "Cannot run"), q.refusedTrial(u.letter, p)}
 	case q.isBatch() && p.Job != nil:
 		return u.batch(q, p)
 	}

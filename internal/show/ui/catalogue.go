@@ -16,8 +16,6 @@ import (
 
 // catalogue holds what "reprise catalog" lists.
 type catalogue struct {
-	programFlags []string // see [Options].Flags
-
 	models  []model
 	choices map[string][]option // by the keys of the fields whose options are listed there
 }

@@ -202,7 +202,8 @@ func (s *Server) cheapest(o *outcome) g.Node {
 	}
 	if i := slices.IndexFunc(o.winners, func(w *winner) bool { return w.setup == best }); i >= 0 {
 		w := o.winners[i]
-		content = append(content, paragraph(o.inOwnWords(w.detail(), advice.Advice{})), o.weighty(w.search.letter, w.search.found.Findings))
+		content = append(content, paragraph(o.namedFields(w.search.letter).inOwnWords(w.detail(), advice.Advice{})),
+			o.weighty(w.search.letter, w.search.found.Findings))
 		if same < 0 {
 			actions = g.Group{o.use("Use this fleet", w.card, h.Class("primary"))}
 			commands = append(commands, w.asked.sweep(w.setup))
@@ -221,7 +222,7 @@ func (o *outcome) setbacks() (nodes g.Group) {
 			nodes = append(nodes, paragraph(subject+" gave no answer."), o.failure(one.letter, asRefusal(one.err)))
 		} else if !one.hasWinner() {
 			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node {
-				return paragraph(o.inOwnWords(e.Reason, e.Advice))
+				return paragraph(o.namedFields(one.letter).inOwnWords(e.Reason, e.Advice))
 			})
 			if closest := cmp.Or(r.Closest, r.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")
@@ -234,7 +235,7 @@ func (o *outcome) setbacks() (nodes g.Group) {
 			nodes = append(nodes, paragraph("A search found "+w.search.found.Best.System+", but a simulation of that setup does not confirm that it can "+o.goal()+"."), o.weighty(w.search.letter, w.voids))
 		}
 		if w.refusal != nil {
-			nodes = append(nodes, o.refusedTrial(w.search.letter, w.refusal.Message))
+			nodes = append(nodes, problem(o.errorText(w.search.letter, w.refusal)))
 		}
 	}
 	return nodes

@@ -53,7 +53,7 @@ func open(t *testing.T, run Runner, runs ...string) *site {
 	s := &site{t: t}
 	ctx, cancel := context.WithCancel(t.Context())
 	var err error
-	s.Server, err = Listen(ctx, Options{Runs: runs, Flags: []string{"--rows"}, Run: func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	s.Server, err = Listen(ctx, Options{Runs: runs, Run: func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		if args[0] == "catalog" {
 			return replying(catalogues[args[1]])(ctx, args, stdin, stdout, stderr)
 		}

@@ -119,8 +119,6 @@ func (v values) fieldOf(x, key string) (f field, ok bool) {
 // question is a form whose values have the right shape. It spells command lines, and the program judges them.
 type question struct {
 	values
-	catalogue *catalogue
-
 	model   string              // as the catalogue names it; "" if other inputs name all models
 	files   map[string][]upload // by their slots
 	engines map[string]string   // by the letters of the setups that have a token budget
@@ -131,7 +129,7 @@ type question struct {
 
 // read checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
 func (s *Server) read(ctx context.Context, v values) (*question, *refusal) {
-	q := &question{values: maps.Clone(v), catalogue: &s.catalogue, files: map[string][]upload{}, engines: map[string]string{}}
+	q := &question{values: maps.Clone(v), files: map[string][]upload{}, engines: map[string]string{}}
 	q.set(axisField, v.axis())
 	for _, step := range []func(*question) *refusal{s.readFiles, s.readFields, (*question).checkTraffic, (*question).checkLoadAndSLO, s.readModel} {
 		if r := step(q); r != nil {

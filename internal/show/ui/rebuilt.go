@@ -71,9 +71,9 @@ func (s *Server) rebuild(ctx context.Context, q *question) *refusal {
 	}
 	r := asRefusal(err)
 	if r.needsMatch() {
-		return ask(matchField.name, "%s", s.logErrorText(q.values, r))
+		return ask(matchField.name, "%s", q.errorText(x, r))
 	}
-	return refuse("", "%s", s.logErrorText(q.values, r))
+	return refuse("", "%s", q.errorText(x, r))
 }
 
 func (s *Server) keepTraffic(ctx context.Context, c command) (rebuiltTraffic, error) {

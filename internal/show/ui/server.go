@@ -35,7 +35,6 @@ type Options struct {
 	Program string   // the path of reprise
 	Port    int      // on 127.0.0.1; 0 takes a free one
 	Runs    []string // what the page links the reports of
-	Flags   []string // of the commands that the page runs, with their dashes; a remedy may name other programs' flags too
 	Run     Runner   // takes the place of Program, if not nil
 }
 
@@ -89,7 +88,6 @@ func (s *Server) prepare(ctx context.Context, o Options) (err error) {
 		o.Run = child(o.Program, s.dir)
 	}
 	s.program = newProgram(o.Run)
-	s.catalogue.programFlags = o.Flags
 	for _, path := range o.Runs {
 		if err := s.addRun(ctx, path); err != nil {
 			return err

@@ -112,7 +112,7 @@ func (c *conversion) call(i int32) (reason string, err error) {
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.input(n, talk), c.output(n, talk)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return Template, usererr.New("the model has no chat template").
-			Remedy("Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
+			Advise("", "Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
 		return Template, usererr.New("the chat template cannot render the call (%w)", err)
 	}

@@ -47,7 +47,7 @@ func checkDepth(t *trace.Task, factor float64) error {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if float64(n.InputTokens)*factor > longestPrompt {
-			return usererr.New("%g times the %d tokens of %q exceed the limit of %s tokens in a prompt",
+			return usererr.New("%.15g times the %d tokens of %q exceed the limit of %s tokens in a prompt",
 				factor, n.InputTokens, n.ID, human.Count(longestPrompt)).
 				Remedy("Use a smaller factor.")
 		}
@@ -56,7 +56,7 @@ func checkDepth(t *trace.Task, factor float64) error {
 		}
 	}
 	if float64(ids)*factor > tasks.MaxBlockIDs {
-		return usererr.New("%g times the %d block ids of task %q exceed the limit of %s in a task",
+		return usererr.New("%.15g times the %d block ids of task %q exceed the limit of %s in a task",
 			factor, ids, t.ID, human.Count(tasks.MaxBlockIDs)).
 			Remedy("Use a smaller factor.")
 	}

@@ -2,30 +2,28 @@ package ui
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 )
 
-func TestAnErrorNamesFieldsAndKeepsTheRemediesThatThePageCanFollow(t *testing.T) {
+func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 	for _, c := range []struct {
 		problem study.Problem
 		want    string
 	}{
 		{study.Problem{Flag: "--tp", Text: "--tp must divide 32.\n  Use 1 or 2."}, "“Tensor parallel” must divide 32. Use 1 or 2."},
 		{study.Problem{Flag: "--tp", Text: "it is odd."}, "“Tensor parallel”: it is odd."},
-		{study.Problem{Key: tpField.key, Flag: "--server-command", Text: "--tp is odd."}, "“Launch line”: --tp is odd."},
-		{study.Problem{Text: "--server-command: --model is empty."}, "“Launch line”: --model is empty."},
-		{study.Problem{Text: "--deployment: a.yaml:1: --tp is odd."}, "a.yaml:1: --tp is odd."},
-		{study.Problem{Key: "seed", Text: "seed is odd.\n  Add --engine sglang."}, "seed is odd. Add sglang under “Engine”."},
+		{study.Problem{Text: "it needs --server-command or --deployment."}, "It needs “Launch line” or a dropped file."},
+		{study.Problem{Key: "seed", Text: "seed is odd.\n  Add --engine sglang."}, "seed is odd. Add “Engine” sglang."},
 		{study.Problem{Key: "a.b", Text: "a.b: did you mean engine.dp_size?"}, "a.b: did you mean engine.dp_size?"},
-		{study.Problem{Text: "No.\n  Use --set engine.kv_cache_memory_bytes=2147483648."}, "No. Use 2 under “KV cache size”."},
+		{study.Problem{Text: "No.\n  Use --set engine.kv_cache_memory_bytes=2147483648."}, "No. Use “KV cache size” 2."},
 		{study.Problem{Text: "No.\n  Add --set a.b=true."}, "No. Add “a.b: true” in a configuration file."},
 		{study.Problem{Text: "No.\n  Lower --rate instead."}, "No. Lower “Your peak load” instead."},
-		{study.Problem{Text: "No.\n  Export all rows, or add --rows plain.\n  Add --rows logged. Try again."}, "No. Export all rows. Try again."},
-		{study.Problem{Text: "No.\n  Start SGLang with --enable-metrics."}, "No. Start SGLang with --enable-metrics."},
-		{study.Problem{Text: "No.\n  Run: reprise trace generate --input 9"}, "No. Run: reprise trace generate --input 9"},
+		{study.Problem{Text: "No.\n  Wait, or add --rows plain."}, "No. Wait, or add --rows plain."},
+		{study.Problem{Text: "No.\n  Add --a.\n  Wait.\n  Add --b.", Advice: advice.On("", "Add --a.\nAdd --b.")}, "No. Wait."},
 		{study.Problem{Text: "two rows:\n  a.csv:2: \"--gpu\" needs --rows."}, `Two rows: a.csv:2: "--gpu" needs --rows.`},
 		{study.Problem{Text: "No.\n  Add --gpu l4.\n  Or wait.", Advice: advice.On(gpuField.key, "Add --gpu l4.")}, "No. Or wait. Go to “GPU”"},
 	} {
@@ -39,11 +37,20 @@ func TestAnErrorNamesFieldsAndKeepsTheRemediesThatThePageCanFollow(t *testing.T)
 	}
 }
 
-func TestAStoredReasonLosesItsFlagsToo(t *testing.T) {
-	wording := (&catalogue{programFlags: []string{"--rows"}}).errorWording(values{}, "a")
-	got := wording.rewordReason("arrival.rate is too high. Lower it, or add --rows plain")
-	if want := "“Your peak load” is too high.\nLower it."; got != want {
-		t.Errorf("got %q, want %q", got, want)
+func TestARefusedTrialLosesItsAdvice(t *testing.T) {
+	point := &study.Point{Reason: "--vary rate is too high. Add --rows plain. Lower it", ReasonAdvice: advice.On("", "Add --rows plain")}
+
+	var html strings.Builder
+	check(t, (&question{}).refusedTrial("a", point).Render(&html))
+	wantIn(t, html.String(), "“Your peak load” is too high. Lower it")
+}
+
+func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
+	form := values{lineField.of("b").name: {"vllm serve M --tp 3"}}
+	for letter, want := range map[string]string{"a": "“Tensor parallel” is odd", "b": "--tp is odd"} {
+		if got := form.namedFields(letter).inOwnWords("--tp is odd", advice.Advice{}); got != want {
+			t.Errorf("setup %s: got %q, want %q", letter, got, want)
+		}
 	}
 }
 

@@ -1,0 +1,75 @@
+package ui
+
+import (
+	"maps"
+	"regexp"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// fieldsByName finds a field by what the program calls it, such as "engine.backend", "--engine" or "--vary rate".
+type fieldsByName map[string]field
+
+const (
+	quotedPattern = `"(?:[^"\\]|\\.)*"`
+	keyPattern    = `\b[a-z]+(?:\.\w+)+`
+	flagPattern   = `--[a-z][a-z0-9-]*`
+	// assignmentPattern matches a flag that takes NAME=VALUE.
+	assignmentPattern = `--(?:set|vary|column) \w+(?:\.\w+)*(?:=(?:'[^']*'|\w(?:[\w./=:,-]*\w)?%?))?`
+)
+
+var (
+	// settingName also matches a user's quoted text as a whole, so that nothing inside it counts as a name.
+	settingName = regexp.MustCompile(quotedPattern + "|" + assignmentPattern + "|" + flagPattern + "|" + keyPattern)
+	plainWord   = regexp.MustCompile(`^[a-z]+$`)
+)
+
+// namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
+func (v values) namedFields(x string) fieldsByName {
+	fields := fieldsByName{"--" + v.axis(): v.loadField(), "--vary " + v.axis(): v.loadField()}
+	for _, f := range append(v.fieldsOf(x), lineField) {
+		fields[f.key] = f
+		fields[f.otherKey] = f
+		if !f.isEngineFlag() || !v.described(x) {
+			fields[human.Join(" ", "--"+f.flag, f.column)] = f
+		}
+	}
+	return fields
+}
+
+// forgetKeys suits a message about a configuration file, in which the user writes keys.
+func (fields fieldsByName) forgetKeys() {
+	maps.DeleteFunc(fields, func(name string, _ field) bool { return !strings.HasPrefix(name, "--") })
+}
+
+// inOwnWords returns a finding or an error without its advice for the command line, and with labels for its settings.
+func (fields fieldsByName) inOwnWords(message string, a advice.Advice) string {
+	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), fields.label)
+}
+
+// label returns the page's words for a match of [settingName].
+func (fields fieldsByName) label(mention string) string {
+	name, value, _ := strings.Cut(mention, "=")
+	name, setsKey := strings.CutPrefix(name, "--set ")
+	value = strings.Trim(value, "'")
+
+	switch f, hasField := fields[name]; {
+	case hasField:
+		return human.Join(" ", f.quotedLabel(), f.shown(value))
+	case setsKey && value != "":
+		return "“" + name + ": " + value + "” in a configuration file"
+	case name == "--deployment":
+		return "a dropped file"
+	}
+	return mention
+}
+
+// withCapital begins a text with a capital, unless its first word is a name such as that of a file.
+func withCapital(text string) string {
+	if firstWord, _, _ := strings.Cut(text, " "); plainWord.MatchString(firstWord) {
+		return human.Capital(text)
+	}
+	return text
+}
