@@ -340,7 +340,8 @@ func (c *columns) check(at trace.Place, head []byte) error {
 		case len(fits) < 2 || c.exporter != general || c.rank(r, fits[0]) < 0 || c.origins[fits[0]] != c.origins[fits[1]]:
 		case c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):
 			message := usererr.New("the columns %q and %q both look like the request's %s", c.Names[fits[0]], c.Names[fits[1]], roleWords[r]).
-				Remedy("Choose one, as with %s, or remove the other.", flagFor(roleWords[r], c.Names[fits[0]]))
+				Remedy("Remove one of them.").
+				Advise("", "Or choose one, as with %s.", flagFor(roleWords[r], c.Names[fits[0]]))
 			return at.Fault("", c.list(), "one column "+wanted[r]).Worded(message)
 		}
 	}

@@ -79,7 +79,7 @@ func TestAChoiceBetweenColumnsIsADoubtUnlessTheyAgree(t *testing.T) {
 		{text: "send,timestamp,isl,osl\n0,0,5,1", says: "real send times"},
 		{text: "timestamp,created,isl,osl\n0,0,5,1", says: "arrival times come from column timestamp"},
 		{text: "ts_s,input_tokens,usage.input_tokens,osl\n0,5,5,1", says: "[5/1]"},
-		{text: "ts_s,input_tokens,Input Tokens,osl\n0,5,5,1", says: "Choose one, as with --column input="},
+		{text: "ts_s,input_tokens,Input Tokens,osl\n0,5,5,1", says: "Or choose one, as with --column input="},
 		{text: "ts_s,isl,response_length,osl\n0,5,900,1", says: "[5/1]", not: "not from"},
 		{text: "ts_s,isl,osl,hash_ids\n0,5,1,[1]", says: "belongs to the format mooncake"},
 		{text: "hash_ids,isl,osl\n[1],5,1", says: "belongs to the format mooncake"},

@@ -25,8 +25,8 @@ var (
 
 // ErrYAML refuses a manifest, or lines of one, in place of a command.
 var ErrYAML = usererr.New("the text is YAML, not a shell command").
-	Remedy("Write it as a command, such as 'vllm serve MODEL -tp 4'.").
-	Advise("", "Or give the whole YAML file with --deployment FILE.")
+	Remedy("Write it as a command, such as 'vllm serve MODEL -tp 4', or give the whole YAML file.").
+	Advise("", "For the file, use --deployment FILE.")
 
 var errDetachedFlag = usererr.New("a flag begins a command of the script, so the server does not get it").
 	Remedy("End the line before it with a backslash, and remove any comment between them.")

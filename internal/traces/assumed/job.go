@@ -43,7 +43,8 @@ func checkJob(a *workload.Settings, limits workload.Limits) error {
 	if calls < 1 || calls > mostCalls {
 		size := usererr.Words("its size as %s, from 1 to %s requests", limit, human.Count(mostCalls))
 		needsSize := usererr.Needs("a batch job (a burst of arrivals)", size).
-			Remedy("Add a size such as %s, or give a steady load instead, such as %s.", limit.To(1000), usererr.Key("arrival.rate").To(2))
+			Remedy("Add a size such as %s.", limit.To(1000)).
+			Advise("", "Or give a steady load instead, such as %s.", usererr.Key("arrival.rate").To(2))
 		p.Add(invalid.Setting("arrival.process", a.Process, needsSize))
 	}
 
