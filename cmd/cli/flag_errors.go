@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/csv"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,9 @@ func explainFlagError(cmd *cobra.Command, err error) error {
 	}
 	return err
 }
+
+// letterWithValue matches a flag such as -kKEY, whose rest is no name of a flag and may be a secret.
+var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
 // unknownFlag names our counterpart of another tool's flag, or else a flag with a similar name.
 func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
@@ -69,6 +73,8 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	meant := spelling.Meant(strings.ToLower(name), flagNames)
 	if meant != "" {
 		meant = "--" + meant
+	} else if letterWithValue.MatchString(typedFlag) {
+		typedFlag = typedFlag[:2]
 	}
 	return usererr.New("unknown flag %s%s", typedFlag, didYouMean(meant))
 }

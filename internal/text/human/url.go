@@ -28,8 +28,37 @@ func URL(text string) string {
 	return head + rest
 }
 
-// inText matches a URL without the punctuation after it. Cleaning a path leaves one slash.
-var inText = regexp.MustCompile(`(?:\b[a-zA-Z][a-zA-Z0-9+.-]*://|\bhttps?:/)\S*[^\s"':;,.)]`)
+// Header returns NAME: VALUE or NAME=VALUE for a message, with the value hidden.
+func Header(text string) string {
+	separator := strings.IndexAny(text, ":=")
+	if separator < 0 || separator == len(text)-1 {
+		return text
+	}
+	return text[:separator+1] + hidden
+}
 
-// HideKeys applies [URL] to each URL in a message.
-func HideKeys(message string) string { return inText.ReplaceAllStringFunc(message, URL) }
+// The parts of a URL in running text.
+const (
+	schemePattern = `(?:\b[a-zA-Z][a-zA-Z0-9+.-]*://|\bhttps?:/)` // cleaning a path leaves one slash
+	restPattern   = `\S*[^\s"':;,.)]`                             // without the punctuation after it
+
+	// A password may have spaces, but must not look like a port that a sentence follows.
+	spacedUserPattern = `[\w.-]+:\d*[a-zA-Z_!$%&*+=^~-][^\n@/"']*@`
+	// Without a scheme, only the host tells a URL from an image such as vllm:v1@sha256:0a1b.
+	hostPattern = `(?:[\w.-]+:\d{1,5}|localhost|\d+(?:\.\d+){3}|[\w.-]+\.[a-zA-Z]{2,}|\[[\da-fA-F:]+\]:\d+)\b`
+)
+
+var (
+	urlInText = regexp.MustCompile(schemePattern + `(?:` + spacedUserPattern + `)?` + restPattern +
+		`|[\w.%+-]+:[^\s"']+@` + hostPattern + `(?:` + restPattern + `)?` +
+		`|` + hostPattern + `(?:/[^\s?]*)?\?[\w.-]+=` + restPattern)
+
+	// keyVariable leaves out short values, such as the placeholder in API_KEY=KEY.
+	keyVariable = regexp.MustCompile(`\b[A-Z_]*(?:TOKEN|API_KEY|PASSWORD|SECRET)=[^\s"'$]{7}` + restPattern)
+)
+
+// HideKeys applies [URL] to each URL in a message, and hides the values of variables such as HF_TOKEN.
+func HideKeys(message string) string {
+	message = urlInText.ReplaceAllStringFunc(message, URL)
+	return keyVariable.ReplaceAllStringFunc(message, Header)
+}

@@ -22,3 +22,28 @@ func TestNoURLShowsAKey(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestMistypedURLsAndVariablesShowNoKey(t *testing.T) {
+	for message, want := range map[string]string{
+		"only u:KEY@127.0.0.1:80 was given":      "only ***@127.0.0.1:80 was given",
+		`"u:K@EY@example.com/v1?k=KEY".`:         `"***@example.com/v1?***".`,
+		"'localhost/v1?api-key=KEY' OTHER":       "'localhost/v1?***' OTHER",
+		"only http://u:a KEY@h was given":        "only http://***@h was given",
+		"HF_TOKEN=hf_0123456789 does not exist.": "HF_TOKEN=*** does not exist.",
+	} {
+		if got := HideKeys(message); got != want || HideKeys(got) != got {
+			t.Errorf("%s: %s, then %s; want %s", message, got, HideKeys(got), want)
+		}
+	}
+}
+
+func TestTextThatResemblesAKeyIsShown(t *testing.T) {
+	for _, message := range []string{
+		"vllm/vllm-openai:v0.9@sha256:0a1b2c", "gold:ttft<=2s@99.5", "Did you mean a.csv?", "org/model@v1.2",
+		"http://localhost:8000 refused bob@example.com", "a.csv:2: bob@example.com", "export REPRISE_API_KEY=KEY",
+	} {
+		if got := HideKeys(message); got != message {
+			t.Errorf("%s became %s", message, got)
+		}
+	}
+}
