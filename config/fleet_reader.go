@@ -410,9 +410,10 @@ func (r *fleetReader) gapError() error {
 
 	hasVariables := slices.ContainsFunc(r.gaps, func(gap servercmd.Gap) bool { return gap.Variables != nil })
 	if hasVariables && r.flag == deploymentFlag {
-		gapErrors = append(gapErrors, usererr.New("the files leave variables without a value").
-			Remedy(`To fill them in, give the output of "kustomize build" or "docker compose config".`).
-			Advise("", "Or add the ConfigMap as another --deployment."))
+		// The remedy for all variables is the list's last item, so that programs get its advice as a problem of its own.
+		fillVariables := usererr.New(`To fill in the variables, give the output of "kustomize build" or "docker compose config"`).
+			Advise("", "Or add the ConfigMap as another --deployment.")
+		gapErrors = append(gapErrors, fillVariables)
 	}
 
 	if len(gapErrors) < 2 {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -29,7 +30,7 @@ func (c *Config) sizeRefused(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if namesHardware(e.Field) && !lacksMemory(e) {
-			e.Wording = e.Message()
+			e.Wording = invalid.PlaceFirst(e)
 			e.Cause = c.withSize(cmp.Or[error](e.Cause, e.Wording))
 		}
 		p.Add(e)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -161,7 +162,7 @@ func (c *Config) resolveEngines() error {
 func (p *pool) rename(err error) error {
 	var renamed setting.Problems
 	for _, e := range setting.All(err) {
-		e.Wording = e.Message().InPool(p.keyOf)
+		e.Wording = invalid.PlaceFirst(e).InPool(p.keyOf)
 		e.Field = p.keyOf(e.Field)
 		renamed.Add(e)
 	}

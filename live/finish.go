@@ -50,8 +50,11 @@ func Finish(dir string) (*Result, error) {
 		}
 	}
 	if len(result.Repetitions) == 0 {
-		return result, usererr.New("%s holds no %s with measurements", dir, rundir.JournalFile).
-			Remedy("Name the --out folder of a replay that was killed.")
+		noJournal := usererr.New("%s holds no %s with measurements", dir, rundir.JournalFile)
+		if !input.Exists(dir) {
+			noJournal = usererr.New("the folder %s does not exist", dir)
+		}
+		return result, noJournal.Remedy("Name the --out folder of a replay that was killed.")
 	}
 	return result, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live/force"
@@ -84,13 +85,15 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 			if fits {
 				continue
 			}
-			wrong := fmt.Sprintf("the trace was recorded with another tokenizer%s: the prompt ids of invocation %s (line %d) "+
-				"decode to different text on %s", digestOf(r.source.Header()), w.n.ID, w.n.Line, c.URL)
+
+			recordedWith := "the trace was recorded with another tokenizer" + digestOf(r.source.Header())
+			evidence := fmt.Sprintf("the prompt ids of invocation %s (line %d) decode to different text on %s", w.n.ID, w.n.Line, c.URL)
+			mismatch := tokenizerError(recordedWith, evidence)
 			if r.settings.Tokens == TokensExact {
-				return invalid.Setting("tokens", TokensExact, tokenizerError(wrong))
+				return invalid.Setting("tokens", TokensExact, mismatch)
 			}
-			r.addNotes(wrong)
-			r.found.mismatch = wrong
+			r.addNotes(recordedWith + ": " + evidence)
+			r.found.mismatch = mismatch
 			break
 		}
 	}
@@ -146,15 +149,16 @@ func (s *Settings) lengthsOnly() bool {
 // TokenizerMismatch returns an error if the trace's ids come from another tokenizer and the
 // settings ask for more than lengths. No call can be faithful in that case.
 func (r *Replay) TokenizerMismatch() error {
-	if r.found.mismatch == "" || r.settings.lengthsOnly() {
+	if r.settings.lengthsOnly() {
 		return nil
 	}
-	return tokenizerError(r.found.mismatch)
+	return r.found.mismatch
 }
 
-// tokenizerError adds the remedies to the description of a tokenizer mismatch.
-func tokenizerError(mismatch string) *usererr.Error {
-	return usererr.New("%s", mismatch).
+// tokenizerError puts the evidence and the remedies below the statement of a tokenizer mismatch.
+func tokenizerError(statement, evidence string) *usererr.Error {
+	return usererr.New("%s", statement).
+		Remedy("%s.", human.Capital(evidence)).
 		Remedy("Use --tokens length, which works on any model.").
 		Remedy("Or convert the trace: reprise trace retokenize TRACE --tokenizer DIR --out FILE")
 }

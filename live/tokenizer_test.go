@@ -15,7 +15,6 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/rundir"
@@ -40,6 +39,8 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 	const chat = `{"api":"chat","messages":[{"role":"system","content":[{"type":"text","text":" You fix bugs.\nAlways. "}]},{"role":"user","content":"hi"},{"role":"assistant","content":null}]}`
 	const prompt = "<|system|>You fix bugs.\nAlways.<|user|>hi"
 	const differs = "the trace was recorded with another tokenizer: the prompt ids of invocation a/0 (line 2) decode to different text on http://server"
+	const refusal = "the trace was recorded with another tokenizer.\n" +
+		"  The prompt ids of invocation a/0 (line 2) decode to different text on http://server.\n  Use --tokens length"
 	same := func(ids []uint32) string {
 		text := make([]byte, len(ids))
 		for i, id := range ids {
@@ -66,7 +67,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 			p := live.Defaults()
 			p.Tokens = tokens
 			replay, err := prepared(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
-			refused := err != nil && usererr.Of(err).Statement() == differs
+			refused := err != nil && strings.HasPrefix(err.Error(), refusal)
 			switch {
 			case tokens == live.TokensExact && refused != c.differs, err != nil && !refused:
 				t.Errorf("%s: tokens %s: %v", c.what, tokens, err)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/cassette"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -43,7 +44,7 @@ func NewPlayer(path string) (*Player, error) {
 		defer f.Close()
 		c, err := cassette.FromCalls(f)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", f.Name(), err)
+			return nil, invalid.InFile(f.Name(), err)
 		}
 		if c.Len() > 0 && c.Altered != "" {
 			return &Player{cassette: c, notes: []string{f.Name() + " " + c.Altered}}, nil

@@ -39,7 +39,7 @@ func (m *Model) openTemplate(dir, source string) error {
 		m.readNamedTokens(text)
 	}
 	if source != "" {
-		path = "the given template"
+		path = ""
 	} else if file, err := input.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
 		path, source = filepath.Join(dir, "chat_template.jinja"), string(file)
 	} else if len(config.Template) > 0 && json.Unmarshal(config.Template, &source) != nil {
@@ -51,7 +51,7 @@ func (m *Model) openTemplate(dir, source string) error {
 	}
 	m.template, err = template.Compile(source)
 	if err != nil {
-		return fmt.Errorf("%s: chat_template: %w", path, err)
+		return usererr.New("the chat template cannot be read as Jinja (%w)", err).At(path)
 	}
 	m.templateDigest = digest([]byte(source))
 	m.features = templateFeatures{m.takesParts(), strings.Contains(source, `"developer"`) || strings.Contains(source, "'developer'")}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/example"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -45,7 +46,7 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	}
 	for _, gpu := range q.GPUs {
 		if _, err := q.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: usererr.New("--gpu: %w", err).OfFlag("--gpu"), Question: smallest.SizeOf(q.Base)}
+			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: smallest.SizeOf(q.Base)}
 		}
 	}
 	return nil

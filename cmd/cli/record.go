@@ -21,6 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -154,7 +155,7 @@ func (f *recordFlags) addSources(o *record.Options) (err error) {
 	if f.tokenizer != "" {
 		o.Tokenizer, err = tokenize.Open(f.tokenizer)
 		if err != nil {
-			return fmt.Errorf("--tokenizer: %w", err)
+			return invalid.FileOfFlag("--tokenizer", f.tokenizer, err)
 		}
 	}
 	if f.upstream == "" {

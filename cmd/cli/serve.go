@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/serve"
@@ -122,7 +123,7 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	m, err := tokenize.Open(f.tokenizer)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("--tokenizer: %w", err)
+		return nil, invalid.FileOfFlag("--tokenizer", f.tokenizer, err)
 	case len(m.Words()) == 0:
 		return nil, usererr.New("--tokenizer %s has no token to make up outputs from", f.tokenizer).
 			Because("no token's text encodes to its own id").Remedy("Choose another tokenizer, or remove --tokenizer.")

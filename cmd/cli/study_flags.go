@@ -28,6 +28,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -117,7 +118,7 @@ func (f *studyFlags) grid(cmd *cobra.Command) (g sweep.Grid, err error) {
 	if cmd.Flags().Changed("space") {
 		g, err = config.ReadAxes(f.space)
 		if err != nil {
-			return nil, usererr.New("--space: %w", err).OfFlag("--space")
+			return nil, invalid.FileOfFlag("--space", f.space, err)
 		}
 	}
 	for _, argument := range f.vary {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -26,6 +27,9 @@ func (f *outputFlags) checkFree() error {
 // replaceWithCompanions calls write with the path at which to write the trace and its expert ids. These files then
 // replace those at --out together, so that no trace is paired with another's expert ids or call log.
 func (f *outputFlags) replaceWithCompanions(cmd *cobra.Command, write func(path string) error) error {
+	if f.out == "" {
+		return usererr.Invalid("--out", f.out, "the name of a file, or - for standard output")
+	}
 	if err := f.checkFree(); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -12,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -36,7 +38,7 @@ func Parse(name string, text []byte) (*Document, error) {
 	text = textfile.YAML(text)
 	file, err := parse(text)
 	if err != nil {
-		return nil, d.source.syntax(err)
+		return nil, d.source.syntaxInFile(text, err)
 	}
 	if begin := secondDocument(file.Docs); begin != nil {
 		return nil, newProblem(d.source.place(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
@@ -178,6 +180,22 @@ func (s *source) place(t *token.Token) string {
 		return s.name
 	}
 	return fmt.Sprintf("%s:%d:%d", s.name, t.Position.Line, t.Position.Column)
+}
+
+// syntaxInFile is [source.syntax], but speaks of JSON if the file is JSON, as a run.json is.
+func (s *source) syntaxInFile(text []byte, err error) *Problem {
+	problem := s.syntax(err)
+	isJSON := strings.HasSuffix(s.name, ".json") && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
+	if _, isSyntax := err.(yaml.Error); !isSyntax || !isJSON {
+		return problem
+	}
+
+	jsonErr := jsonfield.UnmarshalText(text, new(json.RawMessage))
+	if jsonErr == nil {
+		return problem
+	}
+	broken := usererr.Of(jsonErr).Remedy("Check that the file was copied completely, and that its brackets and quotes match.")
+	return newProblem(problem.At, "", broken)
 }
 
 // syntax converts a parser error to a Problem.

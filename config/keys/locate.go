@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -22,7 +23,7 @@ func (r *Reading) Locate(e *setting.Error) *Problem {
 		name.Place = origin.At
 	}
 
-	problem := r.problemOf(origin, e.Field, name, isGiven, e.Message())
+	problem := r.problemOf(origin, e.Field, name, isGiven, invalid.PlaceFirst(e))
 	problem.cause = e.Cause
 	return problem
 }

@@ -113,7 +113,7 @@ func TestConfigErrorsNameTheField(t *testing.T) {
 		{`{"model_type":"qwen3_moe","num_hidden_layers":2,"hidden_size":64,"vocab_size":9,"num_attention_heads":4,"num_experts":4,"num_experts_per_tok":2,"moe_intermediate_size":8,"mlp_only_layers":[0]}`,
 			"c.json: mlp_only_layers must be empty, but is [0]"},
 		{`{"model_type":"llama","hidden_size":64,"vocab_size":100,"num_attention_heads":4,"intermediate_size":128}`, "c.json: num_hidden_layers must be a whole number, but is missing"},
-		{"{\n" + good + ",\n\"rope_theta\":many}", "c.json: line 3 is not valid JSON (invalid character 'm'"},
+		{"{\n" + good + ",\n\"rope_theta\":many}", "c.json:3: the JSON is broken (invalid character 'm'"},
 		{`{` + good + `} {}`, "c.json: the file has more text after its JSON object"},
 		{`[1]`, "c.json: a model's configuration cannot be a JSON array"},
 	} {

@@ -13,7 +13,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -92,7 +94,7 @@ type fields struct {
 func newFields(file string, text []byte) (*fields, error) {
 	f := &fields{file: file, read: map[string]bool{}, written: map[string]string{}}
 	if err := decodeJSON(text, &f.values); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, invalid.InFile(file, err)
 	}
 	if i := slices.IndexFunc(decoderFields, f.has); i >= 0 {
 		var own map[string]json.RawMessage
@@ -188,7 +190,7 @@ func decodeJSON(text []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if wrong := (*json.SyntaxError)(nil); errors.As(err, &wrong) {
-			return usererr.New("line %d is not valid JSON (%w)", 1+bytes.Count(text[:wrong.Offset], []byte("\n")), err)
+			return invalid.OnLine(1+bytes.Count(text[:wrong.Offset], []byte("\n")), jsonfield.Explain(err))
 		}
 		if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return usererr.New("%s cannot be a JSON %s", cmp.Or(mistyped.Field, "a model's configuration"), mistyped.Value).Wrap(err)

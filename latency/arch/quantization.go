@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -113,7 +114,7 @@ func (m *Model) Quantize(file string, text []byte) error {
 		Quantization quantization `json:"quantization"`
 	}
 	if err := decodeJSON(text, &outer); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return invalid.InFile(file, err)
 	}
 	q := &outer.Quantization
 	if _, ok := q.format(); !ok {

@@ -160,7 +160,7 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 
 func TestJSONErrorsNameTheirLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.json")
-	for text, want := range map[string]string{" ": "the file is empty", "[\n1,\nnull]": "line 3 has null", "[\n\"a\"]": "line 2: the file cannot be a JSON string", "[\n\n\n1 2]": "line 4 is not valid JSON", "[1]": ""} {
+	for text, want := range map[string]string{" ": "the file is empty", "[\n1,\nnull]": "line 3: a list has null", "[\n\"a\"]": "line 2: the file cannot be a JSON string", "[\n\n\n1 2]": "line 4: the JSON is broken", "[1]": ""} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 		expect.Says(t, text, readJSON(path, new([]int), "[1]"), want)
 	}

@@ -2,7 +2,6 @@ package predict
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -55,7 +55,7 @@ func checkMeasuredFor(folder string, s *roofline.Setup) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", source, err)
+		return invalid.InFile(source, err)
 	}
 	for _, f := range d.fields(s) {
 		if f.measured != "" && f.measured != "0" && !f.same {

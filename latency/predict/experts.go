@@ -38,11 +38,11 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 	}
 	shares, err := readShares(x, e.Profile, cmp.Or(e.Recorded(), x.Curve(d.Routing)))
 	if err != nil {
-		return settingError("experts.profile", e.Profile, inFile(e.Profile, err))
+		return settingError("experts.profile", e.Profile, invalid.InFile(e.Profile, err))
 	}
 	use, err := readShares(x, e.PlacementProfile, shares)
 	if err != nil {
-		return settingError("experts.placement_profile", e.PlacementProfile, inFile(e.PlacementProfile, err))
+		return settingError("experts.placement_profile", e.PlacementProfile, invalid.InFile(e.PlacementProfile, err))
 	}
 	var file struct {
 		Layers []work.LayerPlacement `json:"layers"`
@@ -56,7 +56,7 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 		d.Placement, err = x.Place(file.Layers, ranks, shares)
 	}
 	if err != nil {
-		return settingError("experts.placement", e.Placement, inFile(e.Placement, err))
+		return settingError("experts.placement", e.Placement, invalid.InFile(e.Placement, err))
 	}
 	d.Placement.About, d.Placement.Host = aboutExperts(e, d.Routing), cmp.Or(e.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
@@ -93,9 +93,6 @@ func readShares(x work.Mixture, path string, others *latency.RoutingProfile) (*l
 	return x.Probabilities(&s)
 }
 
-// inFile puts the name of a file, if there is one, before an error about its contents.
-func inFile(path string, err error) error { return usererr.Of(err).At(path) }
-
 // nullInList matches null array elements, which encoding/json silently reads as 0.
 var nullInList = regexp.MustCompile(`[\[,]\s*null`)
 
@@ -111,18 +108,25 @@ func readJSON(path string, into any, example string) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	line := func(offset int64) int { return 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n")) }
-	err = jsonfield.Named(d.Decode(into), text, into)
-	if err == nil {
-		at := nullInList.FindIndex(text)
-		if at == nil {
-			return nil
-		}
-		err = usererr.New("line %d has null in a list", line(int64(at[1])))
-	} else if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = usererr.New("line %d: %s cannot be a JSON %s", line(e.Offset), cmp.Or(e.Field, "the file"), e.Value)
-	} else if e, ok := errors.AsType[*json.SyntaxError](err); ok {
-		err = usererr.New("line %d is not valid JSON (%w)", line(e.Offset), err)
+	withExample := func(err error) error { return usererr.Of(err).Remedy("Write JSON such as %s", example) }
+	atOffset := func(offset int64, err error) error {
+		line := 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n"))
+		return invalid.OnLine(line, withExample(err))
 	}
-	return usererr.Of(err).Remedy("Write JSON such as %s", example)
+
+	err = jsonfield.Named(d.Decode(into), text, into)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return atOffset(e.Offset, usererr.New("%s cannot be a JSON %s", cmp.Or(e.Field, "the file"), e.Value))
+	}
+	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return atOffset(e.Offset, jsonfield.Explain(err))
+	}
+	if err != nil {
+		return withExample(jsonfield.Explain(err))
+	}
+
+	if at := nullInList.FindIndex(text); at != nil {
+		return atOffset(int64(at[1]), usererr.New("a list has null in it"))
+	}
+	return nil
 }

@@ -11,10 +11,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/klauspost/compress/zstd"
-
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -81,11 +80,10 @@ func Open(path string) (*File, error) {
 // decompress decodes f into an unlinked temporary file.
 func decompress(f *os.File) (*os.File, error) {
 	defer f.Close()
-	z, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1))
+	z, err := textfile.Zstd.Reader(f)
 	if err != nil {
 		return nil, err
 	}
-	defer z.Close()
 	t, err := os.CreateTemp("", "reprise-*")
 	if err != nil {
 		return nil, err

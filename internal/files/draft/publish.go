@@ -1,11 +1,11 @@
 package draft
 
 import (
-	"errors"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
+	"syscall"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -23,7 +23,7 @@ func (s *Set) Publish(path string, suffixes ...string) error {
 	}
 	for _, suffix := range append(suffixes, "") {
 		if info, err := os.Stat(path + suffix); err == nil && info.IsDir() {
-			return &fs.PathError{Op: "replace", Path: path + suffix, Err: errors.New("it is a folder")}
+			return &fs.PathError{Op: "replace", Path: path + suffix, Err: syscall.EISDIR}
 		}
 	}
 

@@ -36,7 +36,7 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 	defer explain(&err)
 	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
 	if err != nil {
-		return nil, err
+		return nil, briefCause(err)
 	}
 	r := &reader{columns: columnsOf(f.Root(), "")}
 	for _, group := range f.RowGroups() {
@@ -55,6 +55,15 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 	}
 	r.text[len(r.text)-1] = '\n'
 	return r, nil
+}
+
+// briefCause shortens a long error of the library, whose outer parts trace the path through the file's structures.
+func briefCause(err error) error {
+	const maxLength = 70
+	for len(err.Error()) > maxLength && errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err
 }
 
 // explain names the format in an error. The library panics on some damaged files.
@@ -92,7 +101,7 @@ func (r *reader) fill() (err error) {
 		for _, c := range r.columns {
 			text, err = c.appendCell(text)
 			if err != nil {
-				return fmt.Errorf("in the column %q, %w", c.name, err)
+				return fmt.Errorf("in the column %q, %w", c.name, briefCause(err))
 			}
 			text = append(text, ',')
 		}

@@ -174,7 +174,7 @@ func (w *Watchdog) Check(stalled int, nowMs float64) error {
 }
 
 func errStalled(held int) error {
-	return usererr.New("the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any "+
-		"while nothing else can happen", human.Plural(held, "request")).
-		Remedy("Let the router name the time at which it will release one.")
+	return usererr.New("the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any",
+		human.Plural(held, "request")).
+		Remedy("Let the router name the time at which it will release one, because nothing else can happen.")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
@@ -194,7 +195,7 @@ func Read(path string, o Options) (loads []*Load, err error) {
 		}
 		l, err := s.load(o)
 		if err != nil {
-			return nil, usererr.Of(err).At(s.Name)
+			return nil, invalid.InFile(s.Name, err)
 		}
 		l.Server = report
 		loads = append(loads, l)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"regexp"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -163,7 +163,7 @@ func (b *printedBlock) setFigure(key, label, text string, line int) {
 	}
 	n, err := strconv.ParseFloat(plain, 64)
 	if err != nil || n < 0 {
-		b.fault = cmp.Or[error](b.fault, usererr.Invalid(label, text, "a number of at least 0").At(fmt.Sprint("line ", line)))
+		b.fault = cmp.Or(b.fault, invalid.OnLine(line, usererr.Invalid(label, text, "a number of at least 0")))
 	}
 	b.values[key] = strconv.FormatFloat(n, 'f', -1, 64)
 }

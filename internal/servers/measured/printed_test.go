@@ -42,7 +42,7 @@ var (
 		{"| Succeed requests | 10 |\n| Average input tokens per request | 500 |\n", "the benchmark_summary.json of that run, or its folder."},
 		{"= PERFORMANCE OVERVIEW\nRequest Throughput (req/sec):   161.6\n", "against trtllm-serve, and give that result."},
 		{printedTotals, askForLoad},
-		{strings.Replace(printedByVLLM, "20.00", "2O.00", 1), `line 12: Median TPOT (ms) must be a number of at least 0, but is "2O.00".`},
+		{strings.Replace(printedByVLLM, "20.00", "2O.00", 1), `file:12: Median TPOT (ms) must be a number of at least 0, but is "2O.00".`},
 		{printedTotals[50:], `with the lines "Successful requests" and "Total input tokens".`},
 	}
 )

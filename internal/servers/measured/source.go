@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -272,7 +273,7 @@ func (r *Reader) ofResults(name string, text []byte, results []result, timed boo
 		}
 		allFailed := timed && one.completed == 0 && one.failed+one.unfinished > 0 // its summary stands for it
 		if err != nil && !allFailed {
-			return nil, fmt.Errorf("%s: %w", s.Name, err)
+			return nil, invalid.InFile(s.Name, err)
 		}
 		all = append(all, s)
 	}

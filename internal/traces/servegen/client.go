@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -132,6 +133,9 @@ func (c *client) readLengths(path string, text []byte) error {
 		images, errImages := distribution(w["image_count"])
 		imageTokens, errImageTokens := distribution(w["image_tokens"])
 		if err := cmp.Or(errInput, errOutput, errImages, errImageTokens); err != nil {
+			if problems := setting.All(err); len(problems) > 1 { // a wrong weight also makes the sum wrong
+				err = problems[0]
+			}
 			return fmt.Errorf("%s: window %d: %w", path, start, err)
 		}
 		c.media = c.media || hasAny.MatchString(w["audio_count"]+w["video_count"])

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -113,7 +114,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		}
 		err = cmp.Or(jsonfield.Explain(err), jsonfield.UnmarshalText(text, r))
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", line, err)
+			return nil, invalid.OnLine(line, err)
 		}
 		check.Add(text)
 		check.Rows = cmp.Or(check.Rows, r.Rows)
@@ -126,7 +127,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		}
 		r.Status = cmp.Or(r.Status, 200)
 		if r.Status < 200 || r.Status > 999 {
-			return nil, fmt.Errorf("line %d: %w", line, usererr.Invalid("status", r.Status, "an HTTP status from 200 to 999"))
+			return nil, invalid.OnLine(line, usererr.Invalid("status", r.Status, "an HTTP status from 200 to 999"))
 		}
 		rows, bySeq[r.Seq] = append(rows, r), r
 		if x.System.Text != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -48,7 +49,7 @@ func Open(path string, progress func(share float64)) (*Journal, error) {
 		}
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
+		return nil, errors.Join(invalid.InFile(path, err), f.Close())
 	}
 	j.Running = linelog.InUse(path)
 	return j, nil

@@ -1,0 +1,66 @@
+package invalid
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// lineError is an error on a line of a text whose name only a caller knows.
+type lineError struct {
+	line  int
+	cause error
+}
+
+func (e *lineError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.cause) }
+func (e *lineError) Unwrap() error { return e.cause }
+
+// OnLine gives an error a line, which [InFile] joins to the name of the file.
+func OnLine(line int, err error) error { return &lineError{line, err} }
+
+// InFile puts a file before an error, or FILE:LINE if the error is from [OnLine]. The file may be "".
+func InFile(file string, err error) error {
+	if unreadable, ok := errors.AsType[*fs.PathError](err); ok && unreadable.Path == file {
+		return err
+	}
+	if onLine, ok := err.(*lineError); ok && file != "" {
+		return usererr.Of(onLine.cause).At(fmt.Sprintf("%s:%d", file, onLine.line))
+	}
+	return usererr.Of(err).At(file)
+}
+
+// lineAfterPath matches the rest of FILE:LINE after the path of the file or of its folder.
+var lineAfterPath = regexp.MustCompile(`^([/\\][^:]+)?:\d+:`)
+
+// beginsWithLine reports whether an editor finds a place at the start of an error, in the file or folder at path.
+func beginsWithLine(err error, path string) bool {
+	return slices.ContainsFunc([]string{path, filepath.Clean(path)}, func(spelling string) bool {
+		rest, beginsWithPath := strings.CutPrefix(err.Error(), spelling)
+		return path != "" && beginsWithPath && lineAfterPath.MatchString(rest)
+	})
+}
+
+// FileOfFlag blames a flag for an error in the file that it names. The flag stands in front, unless FILE:LINE does.
+func FileOfFlag(flag, path string, err error) *usererr.Error {
+	if beginsWithLine(err, path) {
+		return usererr.Of(err).OfFlag(flag)
+	}
+	return usererr.New("%s: %w", flag, err).OfFlag(flag)
+}
+
+// PlaceFirst returns the message of a setting's error, without the setting's name if that would precede FILE:LINE.
+func PlaceFirst(e *setting.Error) *usererr.Error {
+	path, _ := e.Value.(string)
+	onlyQuotesCause := e.Wording == nil && e.Want == "" && e.Cause != nil
+	if onlyQuotesCause && beginsWithLine(e.Cause, path) {
+		return usererr.Of(e.Cause).ForSetting(e.Field)
+	}
+	return e.Message()
+}
