@@ -144,10 +144,13 @@ func sizeIn(err error) *study.ModelSize {
 func problemsOf(err error) (problems []study.Problem) {
 	switch e := err.(type) {
 	case *otherRemedyError:
-		problem := soleProblem(e.cause)
-		problem.Text = e.Error()
-		problem.Advice = e.message.Advice()
-		return []study.Problem{problem}
+		problems = problemsOf(e.cause)
+		if problems == nil {
+			problems = make([]study.Problem, 1)
+		}
+		problems[0].Text = e.Error()
+		problems[0].Advice = e.message.Advice()
+		return problems
 	case *keys.Problem:
 		return []study.Problem{{Key: e.Key, Flag: flagAt(e.At), Text: e.Text, Advice: e.Message().Advice()}}
 	case *setting.Error:

@@ -12,19 +12,21 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/internal/text/numberhint"
 	"github.com/reprise-sim/reprise/internal/text/spelling"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // explainFlagError words an error of pflag's parser.
-func explainFlagError(cmd *cobra.Command, err error) error {
+func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	switch e := err.(type) {
 	case *pflag.NotExistError:
 		// The flag may be that of a misspelt subcommand.
 		if argsErr := cmd.ValidateArgs(cmd.Flags().Args()); argsErr != nil && cmd.HasSubCommands() {
 			return argsErr
 		}
-		return unknownFlag(cmd, e).Remedy("For all flags, run: %s --help", cmd.CommandPath())
+		refusal := withOtherUnknownFlags(unknownFlag(cmd, e), cmd, args, e.GetSpecifiedName())
+		return refusal.Remedy("For all flags, run: %s --help", cmd.CommandPath())
 	case *pflag.ValueRequiredError:
 		return missingValue(e.GetFlag())
 	case *pflag.InvalidValueError:
@@ -64,19 +66,77 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 		return usererr.New("unknown flag %s", typedFlag).Remedy("%s", remedy)
 	}
 
-	var flagNames []string
-	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden {
-			flagNames = append(flagNames, flag.Name)
-		}
-	})
-	meant := spelling.Meant(strings.ToLower(name), flagNames)
+	meant := meantFlagName(cmd, name)
 	if meant != "" {
 		meant = "--" + meant
 	} else if letterWithValue.MatchString(typedFlag) {
 		typedFlag = typedFlag[:2]
 	}
 	return usererr.New("unknown flag %s%s", typedFlag, didYouMean(meant))
+}
+
+// meantFlagName returns the name of the flag that has this name as an alias, or a similar name, or else "".
+func meantFlagName(cmd *cobra.Command, name string) string {
+	if flag := cmd.Flags().Lookup(name); flag != nil {
+		return flag.Name
+	}
+
+	var flagNames []string
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			flagNames = append(flagNames, flag.Name)
+		}
+	})
+	return spelling.Meant(strings.ToLower(name), flagNames)
+}
+
+// plainFlag matches a word that can only be a flag's name, and so holds no secret.
+var plainFlag = regexp.MustCompile(`^(-[a-zA-Z]|--[a-z](e2e|[a-z_-])+)$`)
+
+// unknownFlagsIn lists the flags of a command line that the command lacks, without their values.
+func unknownFlagsIn(flags *pflag.FlagSet, args []string) (unknownFlags []string) {
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		typedFlag, _, hasValue := strings.Cut(args[i], "=")
+		if !plainFlag.MatchString(typedFlag) || slices.Contains(unknownFlags, typedFlag) {
+			continue
+		}
+
+		flag := flags.Lookup(typedFlag[2:])
+		if len(typedFlag) == 2 {
+			flag = flags.ShorthandLookup(typedFlag[1:])
+		}
+		if flag == nil {
+			unknownFlags = append(unknownFlags, typedFlag)
+		} else if flag.NoOptDefVal == "" && !hasValue {
+			i++ // the next word is its value
+		}
+	}
+	return unknownFlags
+}
+
+// withOtherUnknownFlags adds remedies for the unknown flags besides the first, at which the parser has stopped.
+func withOtherUnknownFlags(refusal *usererr.Error, cmd *cobra.Command, args []string, firstName string) *usererr.Error {
+	var unmatchedFlags []string
+	for _, typedFlag := range unknownFlagsIn(cmd.Flags(), args) {
+		name := strings.TrimLeft(typedFlag, "-")
+		if name == firstName {
+			continue
+		}
+
+		name = strings.ReplaceAll(name, "_", "-")
+		if remedy := counterpartOf(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
+			refusal = refusal.Remedy("%s is unknown too. %s", typedFlag, remedy)
+		} else if meant := meantFlagName(cmd, name); meant != "" {
+			refusal = refusal.Remedy("%s is unknown too%s", typedFlag, didYouMean("--"+meant))
+		} else {
+			unmatchedFlags = append(unmatchedFlags, typedFlag)
+		}
+	}
+
+	if unmatchedFlags == nil {
+		return refusal
+	}
+	return refusal.Remedy("Also remove %s, which %s does not have.", usererr.And(unmatchedFlags), cmd.CommandPath())
 }
 
 // helpLineOf returns a flag as its help shows it, on a line of its own below a remedy.
@@ -95,7 +155,11 @@ func invalidValue(e *pflag.InvalidValueError) error {
 	flag := "--" + e.GetFlag().Name
 	switch cause := e.Unwrap().(type) {
 	case *strconv.NumError:
-		return usererr.Invalid(flag, cause.Num, validValuesOf(cause))
+		refusal := usererr.Invalid(flag, cause.Num, validValuesOf(cause))
+		if cause.Func == "ParseBool" {
+			return refusal
+		}
+		return numberhint.Add(refusal, flag, cause.Num)
 	case *csv.ParseError:
 		return usererr.Invalid(flag, e.GetValue(), "a list with commas and without stray quotes")
 	}

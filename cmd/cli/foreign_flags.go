@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/example"
 )
 
 // foreignFlags pairs our flags with their names in the benchmarks of vLLM 0.36 and SGLang, in AIPerf 0.13, in Kubernetes
@@ -84,7 +85,8 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{ours: "router", theirs: "router-mode url-strategy"},
 
 	// The results.
-	{ours: "slo", theirs: "goodput sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms ttft-sla-ms itl-sla-ms tpot-sla-ms e2e-sla-ms"},
+	{"slo", "goodput", "Use --slo with all limits in one argument, such as " + example.SLOFlag + "."},
+	{ours: "slo", theirs: "sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms ttft-sla-ms itl-sla-ms tpot-sla-ms e2e-sla-ms"},
 	{ours: "attain", theirs: "slo-attainment-fraction"},
 	{ours: "out", theirs: "report-json report-jsonl save-result save-detailed result-dir result-filename"},
 	{ours: "out", theirs: "artifact-dir output-artifact-dir profile-export-file profile-export-prefix"},
@@ -102,6 +104,7 @@ var foreignKeys = []struct{ assignment, theirs string }{
 	{"cluster.decode.num_instances=N", "num-decode-workers"},
 	{"cluster.prefill.engine.KEY=VALUE", "prefill-engine-args"},
 	{"cluster.decode.engine.KEY=VALUE", "decode-engine-args"},
+	{"engine.max_model_len=TOKENS", "context context-len context-size context-window max-context ctx-size num-ctx"},
 	{"engine.KEY=VALUE", "extra-engine-args"},
 	{"cluster.router.KEY=VALUE", "router-config"},
 	{"cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "planner-config"},

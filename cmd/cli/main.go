@@ -6,6 +6,8 @@ import (
 	"os"
 	"runtime/debug"
 
+	"github.com/spf13/cobra"
+
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
 )
 
@@ -27,6 +29,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRoot()
 	acceptSeconds(root)
 	explainArgumentErrors(root)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return explainFlagError(cmd, args, err) })
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
@@ -37,10 +40,12 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		root.SetOut(result)
 	}
 
-	err := smallest.WithRemedies(root.ExecuteContext(context.Background()))
+	cmd, err := root.ExecuteContextC(context.Background())
+	err = smallest.WithRemedies(err)
+	err = explainValues(cmd, err)
+	err = explainMisplacedFile(cmd, err)
 	err = offerCommands(err, args)
 	err = explainUsage(root, args, err)
-	err = suggestSweep(err, args)
 
 	code := report(withSize(err), stderr)
 	if err != nil && result != nil && !result.written {

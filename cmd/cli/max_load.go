@@ -54,15 +54,6 @@ func sweepForMax(key string) string {
 	return `"reprise sweep --` + loadtest.Flag(key) + ` max"`
 }
 
-// suggestSweep adds the command for the highest load to the error for the unknown command "capacity".
-func suggestSweep(err error, args []string) error {
-	if err == nil || len(args) == 0 || args[0] != "capacity" {
-		return err
-	}
-	return usererr.Of(err).Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
-		sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
-}
-
 // offerOtherSearch lets a search for the most users offer searches in place of fixed loads, if the trace has no users.
 func offerOtherSearch(err error, searchedKey string) error {
 	if searchedKey != sweep.Users || soleProblem(err).Advice.Key != sweep.Scale {

@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// otherRemedyError is an error with one problem, whose usual remedy does not suit the command that has met it.
+// otherRemedyError is an error whose first problem has a usual remedy that does not suit the command line.
 // Programs still see the key and the flag of its cause.
 type otherRemedyError struct {
 	cause   error
@@ -21,12 +21,21 @@ func (e *otherRemedyError) Message() *usererr.Error { return e.message }
 
 // withRemedy replaces the remedies of an error. If one of them was advice, so is the new one.
 func withRemedy(err error, format string, args ...any) error {
+	return withMessage(err, usererr.New("%s", usererr.Of(err).Statement()).Remedy(format, args...))
+}
+
+// withMessage is [withRemedy] for the statement too.
+func withMessage(err error, replacement *usererr.Error) error {
 	usual := usererr.Of(err)
-	statement := usererr.New("%s", usual.Statement()).OfFlag(usual.Flag())
-	if advised := usual.Advice(); advised.Text != "" {
-		return &otherRemedyError{err, statement.Advise(advised.Key, format, args...)}
+	message := usererr.New("%s", replacement.Statement()).OfFlag(usual.Flag())
+	for _, remedy := range replacement.Remedies() {
+		if advised := usual.Advice(); advised.Text != "" {
+			message = message.Advise(advised.Key, "%s", remedy)
+		} else {
+			message = message.Remedy("%s", remedy)
+		}
 	}
-	return &otherRemedyError{err, statement.Remedy(format, args...)}
+	return &otherRemedyError{err, message}
 }
 
 // soleProblem returns the problem of an error that has exactly one, and otherwise an empty one.

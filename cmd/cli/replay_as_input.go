@@ -25,9 +25,7 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
 		if isSweepFolder(dir) {
-			return usererr.New("%s holds the results of a sweep, and is neither a trace nor a run", dir).
-				Remedy("Give the trace or the configuration that the sweep ran, with the settings of one of its rows.").
-				Remedy("To draw the results, run: reprise report %s --html sweep.html", shell.Quote(dir))
+			return refuseSweepFolder(dir)
 		}
 
 		prediction := filepath.Join(dir, rundir.PredictionFolder)
@@ -39,6 +37,12 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		}
 	}
 	return nil
+}
+
+func refuseSweepFolder(dir string) *usererr.Error {
+	return usererr.New("%s holds the results of a sweep, and is neither a trace nor a run", dir).
+		Remedy("Give the trace or the configuration that the sweep ran, with the settings of one of its rows.").
+		Remedy("To draw the results, run: reprise report %s --html sweep.html", shell.Quote(dir))
 }
 
 func isSweepFolder(dir string) bool {

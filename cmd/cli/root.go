@@ -37,7 +37,6 @@ always give the same simulation.`,
 		return readServerCommand(cmd, args)
 	}
 	addVersionFlag(root)
-	root.SetFlagErrorFunc(explainFlagError)
 	addCommands(root, "Simulate", newUI(), newInit(), newSimulate(), newSweep(), newRecommend(), newFleet(), newServe())
 	addCommands(root, "Real servers", newRecord(), newReplay(), newFit())
 	addCommands(root, "Traces and results", newTrace(), newReport(), newCompare(), newExplain())

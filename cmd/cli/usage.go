@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/spelling"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -80,6 +81,18 @@ func unknownCommand(parent *cobra.Command, word string) *usererr.Error {
 		Remedy("Use %s.", usererr.Or(names))
 }
 
+// suggestCommand adds the command that does the job which an unknown command's name describes.
+func suggestCommand(refusal *usererr.Error, word string) *usererr.Error {
+	switch word {
+	case "capacity":
+		return refusal.Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
+			sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
+	case "bench", "benchmark", "profile", "perf", "loadtest", "load-test":
+		return refusal.Remedy(`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
+	}
+	return refusal
+}
+
 // didYouMean continues a statement with a guess, if there is one.
 func didYouMean(guess string) string {
 	if guess == "" {
@@ -98,7 +111,7 @@ func explainUsage(root *cobra.Command, args []string, err error) error {
 	if findErr != nil { // the unknown command ends the shortest line that cobra refuses
 		for i, arg := range args {
 			if _, _, findErr := root.Find(args[:i+1]); findErr != nil {
-				return unknownCommand(root, arg)
+				return suggestCommand(unknownCommand(root, arg), arg)
 			}
 		}
 	}

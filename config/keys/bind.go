@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
+	"github.com/reprise-sim/reprise/internal/text/numberhint"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -58,7 +59,7 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 		v.SetString(n.GetToken().Value)
 	default:
 		if !setScalar(n, v) {
-			r.refuse(origin, path, scalarMismatch(n, v.Type()))
+			r.refuse(origin, path, scalarMismatch(n, v.Type(), path))
 		}
 	}
 }
@@ -69,7 +70,7 @@ func mismatch(n ast.Node, valid string) *usererr.Error {
 }
 
 // scalarMismatch is [mismatch] for a single value. It explains those that look as if they had the right type.
-func scalarMismatch(n ast.Node, t reflect.Type) *usererr.Error {
+func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
 	message := mismatch(n, wanted(t))
 	if _, isScalar := n.(ast.ScalarNode); !isScalar || n.Type() == ast.NullType {
 		return message
@@ -90,6 +91,8 @@ func scalarMismatch(n ast.Node, t reflect.Type) *usererr.Error {
 		return message.Remedy("Remove the quotes.")
 	case errors.Is(notInteger, strconv.ErrRange) && wholeNumber.MatchString(text):
 		return usererr.New("%s is %s, which is beyond the range of its numbers", usererr.This, excerpt(text))
+	default:
+		return numberhint.Add(message, path, text)
 	}
 	return message
 }

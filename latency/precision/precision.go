@@ -73,7 +73,8 @@ func Find(name string) (Format, error) {
 			return f, nil
 		}
 	}
-	unknown := usererr.Unknown("", "number format", name, nil).Remedy("Use %s.", usererr.Or(Names()))
+	unknown := usererr.Unknown("", "number format", name, nil).Remedy("Use %s.", usererr.Or(Names())).
+		Remedy("You can also write awq or gptq for int4, and fp16 for bf16.")
 	return Format{}, &invalid.Name{Name: name, Wording: unknown}
 }
 

@@ -109,6 +109,10 @@ func ParseSLO(list string) (map[string]*float64, error) {
 			return nil, usererr.New("%q limits a percentile, but an SLO limits each request", t.text).
 				Remedy("Give the percentile as the share of requests that must meet the SLO: %s", asAttainment(all)).
 				Remedy(percentileRemedy)
+		case key == "" && asTPOT(t) > 0:
+			return nil, usererr.New("%q limits a speed, but an SLO limits latencies", t.text).
+				Remedy("For %s output tokens per second in each request, write 'tpot<=%.6gms'.", t.number, asTPOT(t)).
+				Remedy("To check the throughput of the whole run, use --fail-on.")
 		case key == "":
 			return nil, usererr.New("%q names no latency that an SLO can limit", t.text).
 				Remedy("Use ttft, tpot or e2e for each request, or makespan or slowdown for each task.").
@@ -124,6 +128,18 @@ func ParseSLO(list string) (map[string]*float64, error) {
 		targets[key] = &ms
 	}
 	return targets, nil
+}
+
+// tokenSpeedName matches the usual names for the output tokens per second of a request.
+var tokenSpeedName = regexp.MustCompile(`^(o?tps|tok(en)?s?_(per_)?s(ec(ond)?)?|speed|interactivity|output_token_throughput_per_user)$`)
+
+// asTPOT returns the milliseconds per token of a least speed such as tps>20, and 0 for any other term.
+func asTPOT(t term) float64 {
+	tokensPerSecond, err := t.value(plain)
+	if err != nil || tokensPerSecond == 0 || t.operator[0] == '<' || !tokenSpeedName.MatchString(t.name) {
+		return 0
+	}
+	return 1000 / tokensPerSecond
 }
 
 // percentileName matches the percentile before or after the name of a latency.

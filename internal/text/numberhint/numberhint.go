@@ -1,0 +1,63 @@
+// Package numberhint says how to write a value such as 8k or 2s where only a plain number is accepted.
+package numberhint
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+var (
+	groupedDigits    = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+$`)
+	decimalComma     = regexp.MustCompile(`^0,\d+$`)
+	numberWithSuffix = regexp.MustCompile(`^(\d{1,9}(?:\.\d{1,3})?) ?([a-zA-Z/]+)$`)
+)
+
+// timeUnitByEnding maps the last word of a key or a flag to its unit.
+var timeUnitByEnding = map[string]time.Duration{"us": time.Microsecond, "ms": time.Millisecond, "s": time.Second, "seconds": time.Second}
+
+// secondsByRateUnit holds the period of each unit of a rate.
+var secondsByRateUnit = map[string]float64{"/s": 1, "/sec": 1, "req/s": 1, "rps": 1, "qps": 1, "/min": 60, "rpm": 60, "/h": 3600}
+
+// Add gives a refusal the plain number that was probably meant. A unit is converted only if name, which is that of the key
+// or the flag, tells what to convert it to.
+func Add(refusal *usererr.Error, name, value string) *usererr.Error {
+	switch {
+	case groupedDigits.MatchString(value):
+		return refusal.Remedy("Write one number without commas: %s", strings.ReplaceAll(value, ",", ""))
+	case decimalComma.MatchString(value):
+		return refusal.Remedy("Write a fraction with a point: %s", strings.Replace(value, ",", ".", 1))
+	}
+
+	parts := numberWithSuffix.FindStringSubmatch(value)
+	if parts == nil {
+		return refusal
+	}
+	digits, suffix := parts[1], parts[2]
+	ending := name[strings.LastIndexAny(name, "._-")+1:]
+	duration, notDuration := time.ParseDuration(digits + strings.Replace(suffix, "min", "m", 1))
+
+	switch {
+	case strings.EqualFold(suffix, "k") && !strings.Contains(digits, "."):
+		return refusal.Remedy("Write %s, or %s if %s stands for 1,024.", format(parse(digits+"e3")), format(parse(digits)*1024), suffix)
+	case strings.EqualFold(suffix, "k"):
+		return refusal.Remedy("Write %s.", format(parse(digits+"e3")))
+	case suffix == "M":
+		return refusal.Remedy("Write %s.", format(parse(digits+"e6")))
+	case ending == "rate" && secondsByRateUnit[suffix] > 0:
+		return refusal.Remedy("Write the number per second without a unit: %.6g", parse(digits)/secondsByRateUnit[suffix])
+	case timeUnitByEnding[ending] > 0 && notDuration == nil:
+		return refusal.Remedy("Write the time in %s without a unit: %s", ending, format(float64(duration)/float64(timeUnitByEnding[ending])))
+	}
+	return refusal
+}
+
+func parse(digits string) float64 {
+	number, _ := strconv.ParseFloat(digits, 64) // numberWithSuffix has checked them
+	return number
+}
+
+func format(number float64) string { return strconv.FormatFloat(number, 'f', -1, 64) }
