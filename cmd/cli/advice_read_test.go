@@ -23,7 +23,8 @@ var (
 	prose       = regexp.MustCompile(`^([a-z]+|[(\[].*)$`)
 	placeholder = regexp.MustCompile(`^[A-Z][A-Z0-9_/-]*(\.json)?$|…`)
 	// remedyStart matches an indented line that begins a sentence, and so does not continue a command.
-	remedyStart = regexp.MustCompile(`\n +((?:A|[A-Z][a-z]+)[ ,:])`)
+	// The sentence on the size of a model begins with its name.
+	remedyStart = regexp.MustCompile(`\n +((?:A|[A-Z][a-z]+)[ ,:]|[^\s-]\S* has )`)
 	// problemStart matches the next problem of a list, which is indented less than the remedy above it.
 	problemStart = regexp.MustCompile(`(\n {4}.*\n) {2}(\S)`)
 	// filled matches the placeholders for which the test has a value.
