@@ -86,7 +86,7 @@ var (
 func writtenCodes(node ast.Node) []ast.Expr {
 	switch n := node.(type) {
 	case *ast.CallExpr:
-		if method, ok := n.Fun.(*ast.SelectorExpr); ok && slices.Contains([]string{"Add", "AddAtMost"}, method.Sel.Name) {
+		if method, ok := n.Fun.(*ast.SelectorExpr); ok && slices.Contains([]string{"Add", "AddAtMost", "FindingOfReason"}, method.Sel.Name) {
 			return n.Args
 		}
 	case *ast.KeyValueExpr:

@@ -81,12 +81,12 @@ func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 	traffic.Context, traffic.ImageTokens = 2200, 40
 	expect.Same(t, "with one", fmt.Sprint(traffic.limits()), "2000 160")
 	for want, change := range map[string]func(*Traffic){
-		"":              func(t *Traffic) { t.Context, t.SystemPrompt = 1080, 505 },
-		"the context length is 1,079":   func(t *Traffic) { t.Context = 1079 },
-		"at least 52%":  func(t *Traffic) { t.SystemPrompt = 515 },
-		"shared_prefix": func(t *Traffic) { t.SystemPrompt = 1000 },
-		"Use fewer images":  func(t *Traffic) { t.Images, t.ImageTokens, t.Context = 1, 21, 1100 },
-		"less than 80%": func(t *Traffic) { t.Images, t.ImageTokens, t.SystemPrompt = 1, 250, 1000 },
+		"":                            func(t *Traffic) { t.Context, t.SystemPrompt = 1080, 505 },
+		"the context length is 1,079": func(t *Traffic) { t.Context = 1079 },
+		"at least 52%":                func(t *Traffic) { t.SystemPrompt = 515 },
+		"shared_prefix":               func(t *Traffic) { t.SystemPrompt = 1000 },
+		"Use fewer images":            func(t *Traffic) { t.Images, t.ImageTokens, t.Context = 1, 21, 1100 },
+		"less than 80%":               func(t *Traffic) { t.Images, t.ImageTokens, t.SystemPrompt = 1, 250, 1000 },
 	} {
 		traffic := chats()
 		change(traffic)
