@@ -9,6 +9,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -47,6 +48,12 @@ func nearestKey(key string, paths []string) string {
 	if !strings.Contains(key, ".") {
 		for i, path := range paths {
 			names[i] = path[strings.LastIndexByte(path, '.')+1:]
+		}
+	}
+
+	for _, synonym := range slices.Concat(synonyms.Keys.Of(key), synonyms.Flags.Of(key)) {
+		if i := slices.Index(names, synonym); i >= 0 {
+			return paths[i]
 		}
 	}
 	return paths[slices.Index(names, setting.Nearest(key, slices.Clone(names))[0])]

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"regexp"
@@ -13,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/text/numberhint"
-	"github.com/reprise-sim/reprise/internal/text/spelling"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -26,11 +27,12 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 			return argsErr
 		}
 		refusal := withOtherUnknownFlags(unknownFlag(cmd, e), cmd, args, e.GetSpecifiedName())
+		refusal = withValueRemedies(refusal, cmd, args)
 		return refusal.Remedy("For all flags, run: %s --help", cmd.CommandPath())
 	case *pflag.ValueRequiredError:
 		return missingValue(e.GetFlag())
 	case *pflag.InvalidValueError:
-		return invalidValue(e)
+		return offerVary(cmd, e, invalidValue(e))
 	case *pflag.InvalidSyntaxError:
 		name, _, _ := strings.Cut(e.GetSpecifiedFlag(), "=") // the value may be a secret
 		return usererr.New("%q is not a valid flag", name).Remedy("Write a flag with two dashes, as --NAME VALUE or --NAME=VALUE.")
@@ -41,7 +43,7 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 // letterWithValue matches a flag such as -kKEY, whose rest is no name of a flag and may be a secret.
 var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
-// unknownFlag names our counterpart of another tool's flag, or else a flag with a similar name.
+// unknownFlag names our counterpart of another tool's flag, a flag with a similar name, or else what the command takes.
 func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	dashes := "--"
 	name := e.GetSpecifiedName()
@@ -66,28 +68,36 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 		return usererr.New("unknown flag %s", typedFlag).Remedy("%s", remedy)
 	}
 
-	meant := meantFlagName(cmd, name)
-	if meant != "" {
-		meant = "--" + meant
-	} else if letterWithValue.MatchString(typedFlag) {
-		typedFlag = typedFlag[:2]
+	if meant := meantFlag(cmd, name); meant != nil {
+		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+meant.Name)).Remedy("%s", strings.TrimSpace(helpLineOf(meant)))
 	}
-	return usererr.New("unknown flag %s%s", typedFlag, didYouMean(meant))
+
+	if letterWithValue.MatchString(typedFlag) {
+		typedFlag = typedFlag[:2]
+		name = typedFlag[1:]
+	}
+	refusal := usererr.New("unknown flag %s", typedFlag)
+	if owners := commandsWithFlag(cmd.Root(), name); owners != nil {
+		refusal = refusal.Remedy("It belongs to other commands, such as %s.", usererr.And(owners[:min(len(owners), maxOwners)]))
+	}
+	return refusal.Remedy("%s", cmp.Or(relatedFlagsRemedy(cmd, name), overviewRemedy(cmd)))
 }
 
-// meantFlagName returns the name of the flag that has this name as an alias, or a similar name, or else "".
-func meantFlagName(cmd *cobra.Command, name string) string {
+// meantFlag returns the flag that has this name as an alias, or a similar name, or else nil.
+func meantFlag(cmd *cobra.Command, name string) *pflag.Flag {
 	if flag := cmd.Flags().Lookup(name); flag != nil {
-		return flag.Name
+		return flag
 	}
 
+	// The flag of another command is no misspelling, but may be the beginning of a name.
+	isSpeltRight := commandsWithFlag(cmd.Root(), name) != nil
 	var flagNames []string
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden {
+		if !flag.Hidden && (!isSpeltRight || strings.HasPrefix(flag.Name, name)) {
 			flagNames = append(flagNames, flag.Name)
 		}
 	})
-	return spelling.Meant(strings.ToLower(name), flagNames)
+	return cmd.Flags().Lookup(synonyms.Misspelt(strings.ToLower(name), flagNames))
 }
 
 // plainFlag matches a word that can only be a flag's name, and so holds no secret.
@@ -126,8 +136,10 @@ func withOtherUnknownFlags(refusal *usererr.Error, cmd *cobra.Command, args []st
 		name = strings.ReplaceAll(name, "_", "-")
 		if remedy := counterpartOf(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
 			refusal = refusal.Remedy("%s is unknown too. %s", typedFlag, remedy)
-		} else if meant := meantFlagName(cmd, name); meant != "" {
-			refusal = refusal.Remedy("%s is unknown too%s", typedFlag, didYouMean("--"+meant))
+		} else if meant := meantFlag(cmd, name); meant != nil {
+			refusal = refusal.Remedy("%s is unknown too%s%s", typedFlag, didYouMean("--"+meant.Name), helpLineOf(meant))
+		} else if remedy := relatedFlagsRemedy(cmd, name); remedy != "" {
+			refusal = refusal.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else {
 			unmatchedFlags = append(unmatchedFlags, typedFlag)
 		}
@@ -136,7 +148,7 @@ func withOtherUnknownFlags(refusal *usererr.Error, cmd *cobra.Command, args []st
 	if unmatchedFlags == nil {
 		return refusal
 	}
-	return refusal.Remedy("Also remove %s, which %s does not have.", usererr.And(unmatchedFlags), cmd.CommandPath())
+	return refusal.Remedy("This command has no %s either.", usererr.Or(unmatchedFlags))
 }
 
 // helpLineOf returns a flag as its help shows it, on a line of its own below a remedy.

@@ -10,101 +10,62 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/example"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 )
 
-// foreignFlags pairs our flags with their names in the benchmarks of vLLM 0.36 and SGLang, in AIPerf 0.13, in Kubernetes
-// and in NVIDIA Dynamo's replay. The first row whose flag a command has applies. Without a remedy, that flag's help is shown.
+// foreignFlags holds the flags of other tools for which the help of a synonym would not say enough.
+// The first row whose flag a command has applies.
 var foreignFlags = []struct{ ours, theirs, remedy string }{
-	// The load.
-	{ours: "rate", theirs: "request-rate qps rps arrival-interval-ms"},
-	{ours: "concurrency", theirs: "max-concurrency replay-concurrency max-in-flight"},
-	{ours: "users", theirs: "num-users"},
-	{ours: "limit", theirs: "num-prompts num-requests request-count"},
-	{ours: "tasks", theirs: "num-prompts num-requests request-count conversation-num num-conversations num-sessions num-dataset-entries"},
-	{ours: "arrival", theirs: "arrival-pattern request-rate-mode"},
 	{"cv", "burstiness vllm-burstiness arrival-smoothness", "Give its value to arrival.smoothness, as in --arrival gamma --set arrival.smoothness=0.5"},
-	{ours: "speedup", theirs: "arrival-speedup-ratio synthesis-speedup-ratio replay-speedup"},
 	{"speedup", "fixed-schedule self-timed", "Remove it: a trace runs at its recorded times, unless you set another load."},
-	{"think", turnDelayFlags, "Use --think fixed:MS, such as --think fixed:2000."},
-	{ours: "think-ms", theirs: turnDelayFlags},
+	{"think", "conversation-turn-delay-mean session-turn-delay-mean think-time think-ms", "Use --think fixed:MS, such as --think fixed:2000."},
 	{"think", "conversation-turn-delay-ratio session-delay-ratio", "Use --think scaled:FACTOR, such as --think scaled:0.5."},
 	{"think-ms", "conversation-turn-mean session-turns-mean", "Use --turns N for the calls per session."},
-	{ours: "seed", theirs: "random-seed"},
-
-	// The times of a run.
 	{"duration", "benchmark-duration", "Use --duration with a unit, such as --duration 60s."},
-	{ours: "grace", theirs: "benchmark-grace-period"},
-	{ours: "ramp", theirs: "concurrency-ramp-duration"},
-	{ours: "idle-cap", theirs: "inter-turn-delay-cap-seconds trace-idle-gap-cap-seconds"},
-	{ours: "global-idle-cap", theirs: "system-idle-gap-cap-seconds"},
-	{ours: "max-time", theirs: "max-sim-time-seconds"},
-	{ours: "warmup", theirs: warmUpCountFlags},
-	{ours: "window-after", theirs: warmUpCountFlags},
 	{"window-after", "warmup-duration", "Use --window-after with a unit, such as --window-after 30s."},
-	{ours: "repetitions", theirs: "num-profile-runs"},
-
-	// The traffic.
-	{ours: "input", theirs: "isl input-len random-input-len input-tokens synthetic-input-tokens-mean prompt-input-tokens-mean"},
-	{ours: "output", theirs: "osl output-len random-output-len output-tokens output-tokens-mean prompt-output-tokens-mean"},
-	{ours: "shared-prefix", theirs: "random-prefix-len shared-system-prompt-length prompt-prefix-length prefix-prompt-length"},
-	{ours: "images", theirs: "random-mm-base-items-per-request image-batch-size batch-size-image"},
-	{ours: "image-size", theirs: "image-width-mean image-height-mean"},
-	{ours: "trace", theirs: "dataset-path input-file"},
 	{"input", "dataset-name public-dataset", "Name the dataset's file, or describe random prompts: --input 1000 --output 200"},
-	{ours: "format", theirs: "trace-format custom-dataset-type"},
-	{ours: "block-size", theirs: "trace-block-size timed-trace-chunk-hash-size isl-block-size"},
-	{ours: "block-size", theirs: "prompt-input-tokens-block-size synthetic-input-tokens-block-size"},
-	{ours: "time-unit", theirs: "timed-trace-sec-multiplier"},
-	{ours: "column", theirs: "timed-trace-label-timestamp timed-trace-label-input-length timed-trace-label-output-length"},
-	{ours: "from-ms", theirs: "fixed-schedule-start-offset"},
-	{ours: "to-ms", theirs: "fixed-schedule-end-offset"},
-
-	// Real servers.
-	{"target", "base-url url u host port", "Use --target URL, such as --target " + exampleURL},
-	{ours: "upstream", theirs: "base-url url"},
-	{ours: "listen", theirs: "host port"},
+	{"target", "base-url url u host port server upstream", "Use --target URL, such as --target " + exampleURL},
 	{"target", "endpoint custom-endpoint endpoint-type", "Remove it: --target takes the server's URL, and Reprise chooses the endpoint."},
 	{"target", "api-key", "Put the key in the environment variable " + keyVariable + "."},
 	{"no-stream", "backend", "Remove it: Reprise detects the engine behind --target. For a simulated engine, use --engine."},
 	{"no-stream", "streaming", "Remove it: responses are streamed, unless you add --no-stream."},
 	{"force", "ignore-eos", "Remove it, since --force auto is the default, or use --force length to force only the outputs' lengths."},
-	{ours: "header", theirs: "H"},
-	{ours: "timeout", theirs: "request-timeout-seconds"},
-	{ours: "run-id", theirs: "request-id-prefix"},
-	{ours: "cache-salt", theirs: "cache-bust"},
-	{ours: "worker", theirs: "server-metrics"},
 	{"scrape", "no-server-metrics", "Use --scrape 0."},
-
-	// The fleet.
-	{ours: "instances", theirs: "replicas num-replicas num-instances num-workers"},
-	{ours: "tp", theirs: "tp-size tensor-parallel-size"},
-	{ours: "model", theirs: "model-path model-names served-model-name m"},
-	{ours: "engine", theirs: "backend"},
-	{ours: "max-gpus", theirs: "gpus num-gpus total-gpus"},
-	{ours: "gpu", theirs: "gpus num-gpus gpu-type"},
-	{ours: "router", theirs: "router-mode url-strategy"},
-
-	// The results.
 	{"slo", "goodput", "Use --slo with all limits in one argument, such as " + example.SLOFlag + "."},
-	{ours: "slo", theirs: "sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms ttft-sla-ms itl-sla-ms tpot-sla-ms e2e-sla-ms"},
-	{ours: "attain", theirs: "slo-attainment-fraction"},
-	{ours: "out", theirs: "report-json report-jsonl save-result save-detailed result-dir result-filename"},
-	{ours: "out", theirs: "artifact-dir output-artifact-dir profile-export-file profile-export-prefix"},
-	{ours: "quiet", theirs: "disable-tqdm"},
+	{"arrival", "html svg plot report", "Save the results with --out DIR, and then give that folder to reprise report."},
+	{"arrival", "csv", "Use --out DIR, which gets the results as CSV files."},
+	{"listen", "host port", "Use --listen HOST:PORT, such as --listen 127.0.0.1:8080."},
+	{"decodes", synonyms.BatchSize + " concurrency num-seqs", "Use --decodes N@CONTEXT, such as --decodes 32@1024 for a batch of 32."},
+	{
+		"decodes", "input input-len input-tokens isl prompt-len prompt-tokens seq-len context context-len context-length",
+		"Use --decodes 32@1024 for 32 decodes with 1024 tokens of context each, or --prefill 1024@0 for a prompt.",
+	},
+	{"decodes", "output output-len output-tokens osl", "Remove it: the times are those of one forward pass."},
 }
 
-const (
-	turnDelayFlags   = "conversation-turn-delay-mean session-turn-delay-mean"
-	warmUpCountFlags = "num-warmups warmup-request-count num-warmup-requests num-warmup-sessions"
-)
+// commandRemedies is [foreignFlags] for single commands, and precedes it.
+var commandRemedies = []struct{ command, theirs, remedy string }{
+	{"fleet", "min max min-replicas max-replicas min-instances max-instances", "Use --instances MIN..MAX, such as --instances 1..8."},
+	{"recommend", "max-replicas max-instances", "Use --max-gpus N, which counts the GPUs of all instances."},
+	{"compare", "base baseline new candidate against", "Name the runs without flags: reprise compare BASE NEW"},
+	{"compare", "format out output o", "Choose --md, --csv or --json, and add > FILE to save the output."},
+	{"report", "output output-file o", "Use --html FILE for a page, --svg FILE for a plot, or --out FILE for tables."},
+	{"trace scale", "factor scale times multiplier", "Write the factor before the file: reprise trace scale N FILE"},
+}
 
 // foreignKeys holds the assignments for those tools' flags for which Reprise has only keys.
 var foreignKeys = []struct{ assignment, theirs string }{
-	{"cluster.prefill.num_instances=N", "num-prefill-workers"},
-	{"cluster.decode.num_instances=N", "num-decode-workers"},
+	{"cluster.prefill.num_instances=N", "num-prefill-workers prefill-replicas prefill-instances"},
+	{"cluster.decode.num_instances=N", "num-decode-workers decode-replicas decode-instances"},
 	{"cluster.prefill.engine.KEY=VALUE", "prefill-engine-args"},
 	{"cluster.decode.engine.KEY=VALUE", "decode-engine-args"},
 	{"engine.max_model_len=TOKENS", "context context-len context-size context-window max-context ctx-size num-ctx"},
+	{"engine.max_num_seqs=N", synonyms.BatchSize},
+	{"engine.enable_prefix_caching=false to turn the prefix cache off", "prefix-cache prefix-caching no-prefix-cache no-prefix-caching"},
+	{"engine.enable_prefix_caching=false", "no-enable-prefix-caching disable-prefix-caching disable-radix-cache"},
+	{"cluster.prefill.num_instances=N --set cluster.decode.num_instances=N", "disagg disaggregated pd"},
+	{"cluster.scaling.policy=hpa --set cluster.scaling.min=N --set cluster.scaling.max=N", "autoscale autoscaling hpa min-replicas max-replicas"},
+	{"engine.kv_cache_memory_bytes=BYTES", "kv-cache-size kv-cache-gb"},
 	{"engine.KEY=VALUE", "extra-engine-args"},
 	{"cluster.router.KEY=VALUE", "router-config"},
 	{"cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "planner-config"},
@@ -118,25 +79,75 @@ const routerEstimate = "cluster.router.prefill_load_model=latency for the KV rou
 
 const lengthSpread = "trace.spread=CV, where CV is the lengths' standard deviation divided by their mean"
 
-// counterpartOf says how a command takes what another tool's flag gives, or returns "".
+// argumentFlags pairs a word in a command's usage line with the flags that users put before that argument.
+var argumentFlags = synonyms.Table{
+	{Ours: "CONFIG", Theirs: "config config-file f"},
+	{Ours: "FILE...", Theirs: "trace file input input-file in i f"},
+	{Ours: "RUN", Theirs: "run runs dir log result results benchmark file"},
+	{Ours: "DIR", Theirs: "dir folder name out output"},
+	{Ours: "WORD", Theirs: "filter search name family model"},
+}
+
+// counterpartOf says how a command takes what the flag of another tool or command gives, or returns "".
 func counterpartOf(cmd *cobra.Command, name string) (remedy string) {
 	flags := cmd.Flags()
-	for _, row := range foreignFlags {
-		if flag := flags.Lookup(row.ours); flag != nil && slices.Contains(strings.Fields(row.theirs), name) {
-			return cmp.Or(row.remedy, "Use --"+flag.Name+" instead:"+helpLineOf(flag))
+	for _, row := range commandRemedies {
+		if row.command == commandName(cmd) && slices.Contains(strings.Fields(row.theirs), name) {
+			return row.remedy
 		}
 	}
+	for _, row := range foreignFlags {
+		if flags.Lookup(row.ours) != nil && slices.Contains(strings.Fields(row.theirs), name) {
+			return row.remedy
+		}
+	}
+	for _, ourName := range synonyms.Flags.Of(name) {
+		if flag := flags.Lookup(ourName); flag != nil {
+			return "Use --" + flag.Name + " instead:" + helpLineOf(flag)
+		}
+	}
+	for _, argument := range argumentFlags.Of(name) {
+		if strings.Contains(cmd.Use, argument) {
+			return "Give its value without a flag, as in " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
+		}
+	}
+	return keyRemedy(cmd, name)
+}
 
-	if flags.Lookup("server-command") == nil || flags.Lookup("set") == nil {
+// keyRemedy says where a command takes the configuration key that a flag stands for, or returns "".
+func keyRemedy(cmd *cobra.Command, name string) string {
+	key := keyOfFlag(name, systemFlags, modelFlags, latencyFlags)
+	if key != "" && cmd.Name() == "init" {
+		return fmt.Sprintf("Remove it, and then set %s in the reprise.yaml that init writes.", key)
+	}
+	if key != "" && cmd.Name() == "ui" {
+		return "Remove it, and choose the setup on the page."
+	}
+	if cmd.Flags().Lookup("server-command") == nil || cmd.Flags().Lookup("set") == nil {
 		return ""
 	}
+
 	for _, row := range foreignKeys {
 		if slices.Contains(strings.Fields(row.theirs), name) {
 			return "Use --set " + row.assignment + "."
 		}
 	}
-	if key := cmp.Or(servercmd.Key("vllm", name), servercmd.Key("sglang", name)); key != "" {
-		return fmt.Sprintf("Give it inside --server-command, or use --set %s=VALUE.", key)
+	if engineKey := cmp.Or(servercmd.Key("vllm", name), servercmd.Key("sglang", name)); engineKey != "" {
+		return fmt.Sprintf("Give it inside --server-command, or use --set %s=VALUE.", engineKey)
+	}
+	if key != "" {
+		return fmt.Sprintf("Use --set %s=VALUE.", key)
+	}
+	return ""
+}
+
+// keyOfFlag returns the key of the listed flag that has a name or is its synonym, or "".
+func keyOfFlag(name string, lists ...[]keyFlag) string {
+	names := append(synonyms.Flags.Of(name), name)
+	for _, flag := range slices.Concat(lists...) {
+		if slices.Contains(names, flag.name) {
+			return flag.key
+		}
 	}
 	return ""
 }

@@ -94,6 +94,21 @@ func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
 		}
 	}
 
+	// A list in another flag was meant as an axis.
+	assignments := slices.Clone(inputsAt(cmd, "set"))
+	for _, k := range f.keys.all {
+		assignments = append(assignments, k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
+	}
+	var axes []string
+	for _, assignment := range assignments {
+		if name, value, _ := strings.Cut(assignment, "="); variedValues(value) != "" {
+			axes = append(axes, "--vary "+name+"="+variedValues(value))
+		}
+	}
+	if axes != nil {
+		return withRemedy(errNothingVaries, "Only --vary takes several values, so use %s instead.", strings.Join(axes, " "))
+	}
+
 	base, err := f.base(cmd, args)
 	if err != nil || base.Written().SLA == nil {
 		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", example.SLOFlag)

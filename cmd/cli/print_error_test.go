@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -99,7 +100,7 @@ func TestMistakesOfSyntaxAreSentences(t *testing.T) {
 		{"replay --base-url x", "unknown flag --base-url.\n  Use --target URL"},
 		{"replay --num-warmups 1", "unknown flag --num-warmups.\n  Use --warmup "},
 		{"simulate --num-warmups 1", "unknown flag --num-warmups.\n  Use --window-after "},
-		{"simulate --base-url x", "unknown flag --base-url.\n  For all flags"},
+		{"simulate --base-url x", "unknown flag --base-url.\n  Remove it, or follow this example: reprise simulate "},
 	} {
 		code, message := runForError(c.line)
 		if code != refused || !strings.HasPrefix(message, messagePrefix+c.beginning) {
@@ -110,6 +111,12 @@ func TestMistakesOfSyntaxAreSentences(t *testing.T) {
 
 func TestACounterpartNamesOnlyFlagsOfItsCommand(t *testing.T) {
 	commands := allCommands(newRoot())
+	for _, row := range synonyms.Flags {
+		if commandsWithFlag(commands[0].Root(), row.Ours) == nil {
+			t.Errorf("no command has --%s", row.Ours)
+		}
+	}
+
 	for _, row := range foreignFlags {
 		owners := slices.DeleteFunc(slices.Clone(commands), func(cmd *cobra.Command) bool { return cmd.Flag(row.ours) == nil })
 		if len(owners) == 0 {

@@ -1,20 +1,26 @@
 package cli
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 var (
-	infiniteValue = regexp.MustCompile(`(?i)^\+?\.?inf(inity)?$`)
-	valueList     = regexp.MustCompile(`^[\w./-]+(,[\w./-]+)+$`)
+	infiniteValue  = regexp.MustCompile(`(?i)^\+?\.?inf(inity)?$`)
+	valueList      = regexp.MustCompile(`^[\w./-]+(,[\w./-]+)+$`)
+	valueRange     = regexp.MustCompile(`^(\d+)(?:\.\.|-|:)(\d+)$`)
+	otherSeparator = regexp.MustCompile(`[ ;|=]|^[\d.]+([-:/]|\.\.)\d`)
 	// commaInNumber matches 1,000 and 0,5, which are hardly lists.
 	commaInNumber = regexp.MustCompile(`,0\d|^0,\d+$`)
 )
@@ -27,20 +33,102 @@ func explainValues(cmd *cobra.Command, err error) error {
 
 	for _, problem := range problemsOf(err) {
 		value := typedValueOf(cmd, problem)
-		isList := valueList.MatchString(value) && !commaInNumber.MatchString(value)
-		isRefusedList := isList && strings.Contains(problem.Text, strconv.Quote(value)) // a hidden value stays hidden
+		list := variedValues(value)
+		isRefusedList := list != "" && strings.Contains(problem.Text, strconv.Quote(value)) // a hidden value stays hidden
 
 		switch {
-		case problem.Key == sweep.Rate && infiniteValue.MatchString(value) && cmd.Name() != "fleet":
-			err = usererr.Of(err).Remedy("To send all requests at once, replace the rate with --arrival burst --limit 1000.").
-				Remedy("To keep a number of them in flight, replace it with --concurrency 16.")
+		case hasMiswrittenList(cmd, problem):
+			err = usererr.Of(err).Remedy("List the values with commas, such as 2,4,8, or write 1..8 for each whole number in a range.").
+				Remedy("Give each setting its own --vary.")
+		case isInfiniteRate(cmd, problem.Key, value):
+			err = withBurstRemedies(usererr.Of(err))
 		case isRefusedList && cmd.Flags().Lookup("vary") != nil:
-			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, value)
+			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, list)
 		case isRefusedList:
-			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, value)
+			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
 		}
 	}
 	return err
+}
+
+// variedValues returns a list or a range as --vary takes it, or "" for any other value.
+func variedValues(value string) string {
+	switch {
+	case valueRange.MatchString(value):
+		return valueRange.ReplaceAllString(value, "$1..$2")
+	case valueList.MatchString(value) && !commaInNumber.MatchString(value):
+		return value
+	}
+	return ""
+}
+
+// hasMiswrittenList reports whether a problem is about a value of --vary that holds several, such as 2:8:2.
+func hasMiswrittenList(cmd *cobra.Command, problem study.Problem) bool {
+	for _, argument := range inputsAt(cmd, "vary") {
+		_, list, _ := strings.Cut(argument, "=")
+		if strings.HasPrefix(list, "[") && problem.Flag == "--vary" {
+			return true
+		}
+		for value := range strings.SplitSeq(list, ",") {
+			if otherSeparator.MatchString(value) && strings.Contains(problem.Text, strconv.Quote(value)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isInfiniteRate reports whether a value asks for a burst, in a command that can send one.
+func isInfiniteRate(cmd *cobra.Command, key, value string) bool {
+	return key == sweep.Rate && infiniteValue.MatchString(value) && cmd.Flags().Lookup("arrival") != nil && cmd.Name() != "fleet"
+}
+
+func withBurstRemedies(refusal *usererr.Error) *usererr.Error {
+	return refusal.Remedy("To send all requests at once, replace the rate with --arrival burst --limit 1000.").
+		Remedy("To keep a number of them in flight, replace it with --concurrency 16.")
+}
+
+// withValueRemedies is [explainValues] for unknown flags, whose counterparts would refuse the same values.
+// It shows no value, because that of an unknown flag may be a secret.
+func withValueRemedies(refusal *usererr.Error, cmd *cobra.Command, args []string) *usererr.Error {
+	unknownFlags := unknownFlagsIn(cmd.Flags(), args)
+	for i, arg := range args {
+		typedFlag, value, hasValue := strings.Cut(arg, "=")
+		if !slices.Contains(unknownFlags, typedFlag) {
+			continue
+		}
+		if !hasValue && i+1 < len(args) {
+			value = args[i+1]
+		}
+
+		name := strings.TrimLeft(typedFlag, "-")
+		key := cmp.Or(keyOfFlag(name, systemFlags, modelFlags, loadFlags, trafficFlags), servercmd.Key("vllm", name))
+		if isInfiniteRate(cmd, key, value) {
+			refusal = withBurstRemedies(refusal.Remedy("But --rate does not take inf."))
+		} else if cmd.Name() == "sweep" && variedValues(value) != "" {
+			refusal = refusal.Remedy("To try several values of %s, use --vary %s=A,B instead.", typedFlag, cmp.Or(key, "KEY"))
+		}
+	}
+	return refusal
+}
+
+// offerVary adds --vary to the refusal of a list that the parser of a sweep's flags has found.
+func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, refusal error) error {
+	if cmd.Name() != "sweep" || variedValues(e.GetValue()) == "" {
+		return refusal
+	}
+
+	name := e.GetFlag().Name
+	key := servercmd.Key("vllm", name)
+	for _, flag := range timeFlags {
+		if flag.name == name && flag.key != warmUpKey {
+			key = flag.key
+		}
+	}
+	if key == "" {
+		return refusal
+	}
+	return usererr.Of(refusal).Remedy("To try several values, use --vary %s=A,B instead, without units.", key)
 }
 
 // typedValueOf returns what --set or a flag gave for the key of a problem, or "".

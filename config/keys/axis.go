@@ -3,6 +3,7 @@ package keys
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -189,14 +190,21 @@ func (a *Axis) addNodes(s *source, nodes ...ast.Node) error {
 	return nil
 }
 
+// gridWords stand between a key and its values in the grids of other tools.
+var gridWords = strings.Fields("values value choices options list range min max from to start stop step")
+
 func (a *Axis) addVariants(s *source, variants ast.Node) error {
 	for _, e := range entries(variants) {
 		v := Value{Label: keyText(e)}
 		n, _ := s.resolve(e.Value)
 		if !isMapping(n) {
 			key := join(a.Name, v.Label)
+			variedKey := key
+			if slices.Contains(gridWords, v.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
+				variedKey = a.Name
+			}
 			return newProblem(s.at(e.Key), key, mismatch(n, "a variant with keys and values").ForSetting(key).
-				Remedy("To vary a key, write its path with dots, as in %s: [...]", key))
+				Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
 		}
 		for _, set := range entries(n) {
 			v.Set = append(v.Set, Assignment{Key: unbracketed(keyText(set)), source: *s, node: set.Value})

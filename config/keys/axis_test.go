@@ -42,6 +42,8 @@ var spaces = map[string]string{
 	`{"a": [1, {"b": 2}]}`:                        `a=1|{"b": 2}`,
 	"p:\n  one: &x {a: 1}\n  two: *x\n  no: {}\n": "p=one|two|no",
 	"engine:\n  seqs: [1, 2]\n":                   "s.yaml:2:3: engine.seqs must be a variant with keys and values, but is a list",
+	"a.b:\n  values: [1]\n":                       "as in a.b: [A, B]",
+	"a:\n  b: [1]\n":                              "as in a.b: [A, B]",
 	"a: []\n":                                     "s.yaml:1:1: a has no values",
 	"a:\n":                                        "s.yaml:1:1: a has no values",
 	"- a\n":                                       "no setting to vary",

@@ -182,8 +182,9 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 	}
 
 	message := mismatch(n, "a section with keys and values")
-	for _, name := range names(section) {
-		if value, _ := find(section, name); !isSection(value.Type()) {
+	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"} // a lone value is most likely meant for one of these
+	for _, name := range append(mainKeys, names(section)...) {
+		if value, _ := find(section, name); value.IsValid() && !isSection(value.Type()) {
 			return message.Remedy("Set a key inside it, such as %s.", bracketed(join(path, name)))
 		}
 	}

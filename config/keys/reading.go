@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -285,10 +286,11 @@ func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string
 	case r.planned(full):
 		message = usererr.New("%s is not supported yet", bracketed(full)).Remedy("Remove it.")
 	default:
-		if near := r.suggest(section, path, key); near != "" {
+		near := r.suggest(section, path, key)
+		if near != "" {
 			message = usererr.New("%w. Did you mean %s?", message, near)
 		}
-		help = r.keysRemedy(section, path)
+		help = r.keysRemedy(section, path, near != "")
 		message = message.Remedy("%s", help)
 	}
 
@@ -304,11 +306,14 @@ func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string
 	r.problems = append(r.problems, problem)
 }
 
-// A remedy lists up to maxListedKeys in full, and otherwise refers to the help.
-const maxListedKeys = 9
+// A remedy lists up to maxListedKeys in full, or without a guess as many as fit in two lines. Otherwise it refers to the help.
+const (
+	maxListedKeys = 9
+	maxListLength = 200
+)
 
 // keysRemedy names the keys of a section for a message about an unknown one.
-func (r *Reading) keysRemedy(section reflect.Value, path string) string {
+func (r *Reading) keysRemedy(section reflect.Value, path string, hasGuess bool) string {
 	where := "at the top level"
 	if path != "" {
 		where = "in " + bracketed(path)
@@ -318,16 +323,13 @@ func (r *Reading) keysRemedy(section reflect.Value, path string) string {
 	switch {
 	case len(all) == 0:
 		return fmt.Sprintf("Remove it, since there are no keys %s.", where)
-	case r.Help == nil || len(all) <= maxListedKeys:
+	case r.Help == nil || len(all) <= maxListedKeys || (!hasGuess && len(usererr.Or(all)) <= maxListLength):
 		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(all))
 	}
 	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
 }
 
-// batchSizeNames are common words for max_num_seqs, which its spelling does not suggest.
-var batchSizeNames = []string{"batch", "batch_size", "max_batch", "max_batch_size"}
-
-// suggest finds the key of a flag of that name, a key of the same name in another section, or a similar key.
+// suggest finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar key.
 func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	if other := r.aliasBelow(join(path, key)); other != "" {
 		return bracketed(other)
@@ -335,23 +337,34 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	if other := tunable.ForDynamoArgument(key); other != "" && strings.HasSuffix(path, "engine") {
 		return other
 	}
-	for _, other := range slices.Sorted(maps.Keys(r.Flags)) {
-		if r.Flags[other] == tunable.FlagNamedAfter(key) && (path == "" || Within(other, path)) {
-			return other
+
+	// A key of the same section is the best guess.
+	flagKey := r.keyOfFlag(key)
+	if flagKey != "" && (path == "" || isBelow(flagKey, path)) {
+		return flagKey
+	}
+	for _, name := range append(synonyms.Keys.Of(key), key+"_ms", key+"_s", "enable_"+key, "num_"+key) {
+		if fullPath := join(path, name); slices.Contains(names(section), name) || r.canonical(fullPath) != fullPath {
+			return bracketed(r.canonical(fullPath))
 		}
 	}
 
 	allKeys := walk(r.into, "")
 	if other := firstKeyNamed(allKeys, func(name string) bool { return name == key }); other != "" {
-		return other
+		return cmp.Or(flagKey, other)
 	}
-	if slices.Contains(batchSizeNames, strings.ReplaceAll(key, "-", "_")) && (path == "" || strings.HasSuffix(path, "engine")) {
-		if firstKeyNamed(allKeys, func(name string) bool { return name == "max_num_seqs" }) != "" {
-			return bracketed(join(cmp.Or(path, "engine"), "max_num_seqs"))
-		}
-	}
-	if near := setting.Meant(key, names(section)); near != "" {
+	if near := synonyms.Misspelt(key, names(section)); near != "" {
 		return bracketed(join(path, near))
+	}
+	if flagKey != "" && flagKey != path {
+		return flagKey
+	}
+
+	// Names such as max and mode mean something else in each section.
+	otherNames := slices.DeleteFunc(synonyms.Keys.Of(key), func(name string) bool { return !strings.Contains(name, "_") })
+	otherNames = append(otherNames, synonyms.Flags.Of(key)...)
+	if other := firstKeyNamed(allKeys, func(name string) bool { return slices.Contains(otherNames, name) }); other != "" {
+		return other
 	}
 
 	const minPartLength = 4
@@ -359,6 +372,18 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 		return ""
 	}
 	return firstKeyNamed(allKeys, func(name string) bool { return strings.Contains(name, key) })
+}
+
+// keyOfFlag returns the key of the command's flag that has a name or is its synonym, or "".
+func (r *Reading) keyOfFlag(name string) string {
+	for _, flagName := range append([]string{name}, synonyms.Flags.Of(name)...) {
+		for _, key := range slices.Sorted(maps.Keys(r.Flags)) {
+			if r.Flags[key] == tunable.FlagNamedAfter(flagName) {
+				return key
+			}
+		}
+	}
+	return ""
 }
 
 // firstKeyNamed returns the path of the first key, at any depth, whose name matches, or "".

@@ -1,0 +1,152 @@
+// Package synonyms finds our names for the flags and keys that users know from other tools. Only messages use it.
+package synonyms
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/spelling"
+)
+
+// Row pairs one of our names with other names for it, which spaces separate.
+type Row struct{ Ours, Theirs string }
+
+// Table lists rows in the order of preference.
+type Table []Row
+
+// Flags pairs our flags with everyday words, and with their names in the benchmarks of vLLM 0.36 and SGLang, in
+// AIPerf 0.13, in Kubernetes and in NVIDIA Dynamo's replay.
+var Flags = Table{
+	// The load.
+	{"rate", "request-rate qps rps arrival-interval-ms arrival-rate requests-per-second"},
+	{"concurrency", "max-concurrency replay-concurrency max-in-flight parallel clients"},
+	{"users", "num-users"},
+	{"limit", "num-prompts num-requests request-count requests max-requests n"},
+	{"tasks", "num-prompts num-requests request-count conversation-num num-conversations num-sessions num-dataset-entries"},
+	{"tasks", "requests limit count head first n"},
+	{"arrival", "arrival-pattern request-rate-mode"},
+	{"speedup", "arrival-speedup-ratio synthesis-speedup-ratio replay-speedup"},
+	{"think-ms", "conversation-turn-delay-mean session-turn-delay-mean think think-time"},
+	{"seed", "random-seed"},
+
+	// The times of a run.
+	{"grace", "benchmark-grace-period"},
+	{"duration", "time run-time"},
+	{"for", "duration time timeout max-time"},
+	{"window", "interval step"},
+	{"ramp", "concurrency-ramp-duration"},
+	{"idle-cap", "inter-turn-delay-cap-seconds trace-idle-gap-cap-seconds"},
+	{"global-idle-cap", "system-idle-gap-cap-seconds"},
+	{"max-time", "max-sim-time-seconds"},
+	{"warmup", warmUpCountFlags},
+	{"window-after", warmUpCountFlags},
+	{"repetitions", "num-profile-runs"},
+
+	// The traffic.
+	{"input", "isl input-len random-input-len input-tokens synthetic-input-tokens-mean prompt-input-tokens-mean prompt-len prompt-tokens input-length"},
+	{"output", "osl output-len random-output-len output-tokens output-tokens-mean prompt-output-tokens-mean max-tokens output-length"},
+	{"shared-prefix", "random-prefix-len shared-system-prompt-length prompt-prefix-length prefix-prompt-length"},
+	{"images", "random-mm-base-items-per-request image-batch-size batch-size-image"},
+	{"image-size", "image-width-mean image-height-mean"},
+	{"trace", "dataset-path input-file dataset file log"},
+	{"format", "trace-format custom-dataset-type"},
+	{"block-size", "trace-block-size timed-trace-chunk-hash-size isl-block-size"},
+	{"block-size", "prompt-input-tokens-block-size synthetic-input-tokens-block-size"},
+	{"time-unit", "timed-trace-sec-multiplier"},
+	{"column", "timed-trace-label-timestamp timed-trace-label-input-length timed-trace-label-output-length"},
+	{"from-ms", "fixed-schedule-start-offset"},
+	{"to-ms", "fixed-schedule-end-offset"},
+	{"from-ms", "start start-time from since"},
+	{"to-ms", "end end-time until duration"},
+	{"format", "from input-format"},
+	{"to", "output-format"},
+	{"only-model", "model"},
+	{"spec", "config"},
+
+	// Real servers.
+	{"upstream", "base-url url target endpoint server backend"},
+	{"listen", "host port address bind"},
+	{"port", "listen host address bind"},
+	{"header", "H"},
+	{"timeout", "request-timeout-seconds"},
+	{"run-id", "request-id-prefix"},
+	{"cache-salt", "cache-bust"},
+	{"worker", "server-metrics"},
+
+	// The fleet.
+	{"instances", "replicas num-replicas num-instances num-workers replica-count workers pods servers nodes"},
+	{"tp", "tp-size tensor-parallel-size tensor-parallel"},
+	{"pp", "pp-size pipeline-parallel-size"},
+	{"dp", "dp-size data-parallel-size"},
+	{"ep", "ep-size expert-parallel-size enable-expert-parallel"},
+	{"weights", "quantization quant dtype precision"},
+	{"deployment", "manifest k8s helm compose"},
+	{"price", "cost gpu-cost gpu-price cost-per-hour"},
+	{"model", "model-path model-names served-model-name m model-name model-id"},
+	{"engine", "backend"},
+	{"max-gpus", "gpus num-gpus total-gpus"},
+	{"gpu", "gpus num-gpus gpu-type hardware accelerator device"},
+	{"router", "router-mode url-strategy routing load-balancer"},
+
+	// The results.
+	{"slo", "sla ttft tpot sla-ttft-ms sla-itl-ms sla-e2e-ms ttft-sla-ms itl-sla-ms tpot-sla-ms e2e-sla-ms"},
+	{"attain", "slo-attainment-fraction percentile"},
+	{"slo", "target-ttft max-ttft ttft-ms target-tpot max-tpot tpot-ms itl latency max-latency"},
+	{"fail-on-regression", "threshold tolerance max-regression"},
+	{"primary", "metric metrics"},
+	{"md", "markdown"},
+	{"svg", "png image chart"},
+	{"space", "grid"},
+	{"overwrite", "force"},
+	{"out", "output output-dir output-file out-dir save o"},
+	{"out", "report-json report-jsonl save-result save-detailed result-dir result-filename"},
+	{"out", "artifact-dir output-artifact-dir profile-export-file profile-export-prefix"},
+	{"quiet", "disable-tqdm"},
+}
+
+const warmUpCountFlags = "num-warmups warmup-request-count num-warmup-requests num-warmup-sessions"
+
+// BatchSize holds common words for the number of requests in a forward pass.
+const BatchSize = "batch batch-size max-batch max-batch-size"
+
+// Keys holds other names for the last part of a key.
+var Keys = Table{
+	{"max_num_seqs", BatchSize},
+	{"num_instances", "replicas"},
+	{"min", "min-replicas min-instances"},
+	{"max", "max-replicas max-instances"},
+	{"scaling", "autoscaling autoscaler"},
+	{"mode", "policy type strategy algorithm"},
+	{"backend", "name type"},
+	{"std", "stddev stdev sigma"},
+}
+
+// Of returns our names for a name, which may have dashes, underscores or camel case.
+func (t Table) Of(name string) (ourNames []string) {
+	name = separators.Replace(name)
+	isName := func(theirName string) bool { return strings.EqualFold(separators.Replace(theirName), name) }
+	for _, row := range t {
+		if slices.ContainsFunc(strings.Fields(row.Theirs), isName) {
+			ourNames = append(ourNames, row.Ours)
+		}
+	}
+	return ourNames
+}
+
+var separators = strings.NewReplacer("-", "", "_", "")
+
+// Misspelt is [spelling.Meant] for slips of the hand. A name that lacks several of the typed letters is another word,
+// as block-size is beside batch-size.
+func Misspelt(typed string, names []string) string {
+	isOtherWord := func(name string) bool {
+		numMissing := 0
+		for _, letter := range separators.Replace(strings.ToLower(typed)) {
+			if !strings.ContainsRune(name, letter) {
+				numMissing++
+			}
+			name = strings.Replace(name, string(letter), "", 1)
+		}
+		return numMissing > 1
+	}
+	return spelling.Meant(typed, slices.DeleteFunc(slices.Clone(names), isOtherWord))
+}
