@@ -76,11 +76,13 @@ func Read(file string, r io.Reader) ([]*Case, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range []string{"source", "hardware", "model", "engine", "mode", "metric", "stat", "value", "unit"} {
-		if !t.Has(name) {
-			return nil, usererr.New("%s has no column %s, which a table of measurements needs", file, name)
-		}
+
+	required := []string{"source", "hardware", "model", "engine", "mode", "metric", "stat", "value", "unit"}
+	if missing := slices.DeleteFunc(required, t.Has); len(missing) > 0 {
+		return nil, usererr.New("%s has no column %s, which a table of measurements needs", file, usererr.Or(missing)).
+			Remedy("Add what is missing. To compare a log or a benchmark's result with the prediction, give it to reprise explain.")
 	}
+
 	var cases []*Case
 	known := map[string]*Case{}
 	for r := range t.Rows() {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -91,7 +92,11 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 	id := strings.TrimSuffix(strings.TrimPrefix(source, hub.DefaultEndpoint+"/"), "/")
 	_, err := os.Stat(source)
 	if err == nil || !hub.IsID(id) || strings.EqualFold(filepath.Ext(id), ".json") {
-		return predict.ModelAs(source, family)
+		m, err := predict.ModelAs(source, family)
+		if errors.As(err, new(*json.SyntaxError)) && filepath.Ext(source) != ".json" {
+			return nil, usererr.Of(err).Remedy("Give the config.json of the model's checkpoint, or its Hugging Face id.")
+		}
+		return m, err
 	}
 	if why := modelname.NotCovered(id); why != "" {
 		return nil, usererr.New("%s cannot be added, because %s", id, why).

@@ -44,6 +44,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	err = smallest.WithRemedies(err)
 	err = explainValues(cmd, err)
 	err = explainMisplacedFile(cmd, err)
+	err = offerUpload(cmd, err)
+	err = explainForcedFormat(cmd, err)
+	err = explainStrayArgument(cmd, args, err)
 	err = offerCommands(err, args)
 	err = explainUsage(root, args, err)
 

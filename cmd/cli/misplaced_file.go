@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,10 +16,13 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/synth"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // fileKind is a kind of input, with the name of the flag that takes it.
@@ -31,16 +35,24 @@ var (
 	composeKey    = regexp.MustCompile(`(?m)^services:`)
 	kubernetesKey = regexp.MustCompile(`(?m)^apiVersion:`)
 	topLevelKey   = regexp.MustCompile(`(?m)^([\w.-]+):`)
+	benchmarkSign = regexp.MustCompile(`Serving Benchmark Result|"(median_ttft_ms|aiperf_version|load_summary)"\s*:`)
+	requestsSign  = regexp.MustCompile(`(?i)\A[^#\n]*(input|prompt|context)_?(tokens|length).*,`)
 	serverLaunch  = regexp.MustCompile(`(vllm|sglang) serve|vllm\.entrypoints|sglang\.launch_server|trtllm-serve`)
 )
 
-// kindOfFile recognises the inputs that are no traces. It leaves pipes unread.
-func kindOfFile(path string) (kind fileKind, isKnown bool) {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || path == "-" {
-		return fileKind{}, false
+// headOfFile returns the start of a file that the process may read. It leaves pipes unread.
+func headOfFile(path string) []byte {
+	if info, err := input.Stat(path); err != nil || !info.Mode().IsRegular() || path == "-" {
+		return nil
 	}
+	return input.Peek(path)
+}
 
-	head := input.Peek(path)
+func holdsBenchmark(path string) bool { return benchmarkSign.Match(headOfFile(path)) }
+
+// kindOfFile recognises the inputs that are no traces.
+func kindOfFile(path string) (kind fileKind, isKnown bool) {
+	head := headOfFile(path)
 	var fields map[string]any
 	_ = json.Unmarshal(head, &fields) // other files have no fields
 
@@ -50,8 +62,10 @@ func kindOfFile(path string) (kind fileKind, isKnown bool) {
 	isScript := extension == ".sh" || strings.HasPrefix(string(head), "#!")
 
 	switch {
-	case isYAML && hasOnlyConfigKeys(head):
+	case isYAML && hasOnlyKeys(head, keys.Walk(config.Defaults())):
 		return fileKind{"a configuration of Reprise", configFlag}, true
+	case isYAML && hasOnlyKeys(head, keys.Walk(synth.Defaults())):
+		return fileKind{"the description of a synthetic trace", "spec"}, true
 	case isYAML && composeKey.Match(head):
 		return fileKind{"a compose file", "deployment"}, true
 	case (isYAML && kubernetesKey.Match(head)) || (fields["apiVersion"] != nil && fields["kind"] != nil):
@@ -66,12 +80,11 @@ func kindOfFile(path string) (kind fileKind, isKnown bool) {
 	return fileKind{}, false
 }
 
-// hasOnlyConfigKeys reports whether some YAML has keys at its top level, and all are those of a configuration.
-func hasOnlyConfigKeys(text []byte) bool {
-	configKeys := keys.Walk(config.Defaults())
+// hasOnlyKeys reports whether some YAML has keys at its top level, and all of them are known.
+func hasOnlyKeys(text []byte, knownKeys []keys.Key) bool {
 	matches := topLevelKey.FindAllSubmatch(text, -1)
 	for _, match := range matches {
-		if !slices.ContainsFunc(configKeys, func(key keys.Key) bool { return key.Path == string(match[1]) }) {
+		if !slices.ContainsFunc(knownKeys, func(key keys.Key) bool { return key.Path == string(match[1]) }) {
 			return false
 		}
 	}
@@ -85,10 +98,18 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 		return err
 	}
 
-	for _, flag := range []string{"", "trace", "deployment", "server-command", "model", "fitted", configFlag} {
+	for _, flag := range []string{"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag} {
 		for _, path := range inputsAt(cmd, flag) {
 			if flag != "server-command" && !mayConcern(err, path) { // no error quotes a command
 				continue
+			}
+
+			lacksTimes := errors.Is(err, measured.ErrNoTimes) && strings.HasPrefix(err.Error(), path+":")
+			if lacksTimes && flag == "" && readsRuns(cmd) {
+				return simulateFirst(cmd, usererr.Of(err), "Or simulate it first", shell.Quote(path)+exampleHardware)
+			}
+			if message := misplacedMeasurement(cmd, flag, path); message != nil {
+				return withMessage(err, message)
 			}
 			if message := misplacedInput(cmd, flag, path); message != nil {
 				return withMessage(err, message)
@@ -99,18 +120,20 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 }
 
 // mayConcern reports whether an input may have caused an error. A folder has, if the error names a file in it.
-// A file may have, unless the error is only about some setting.
+// A file may have, unless the error is only about some setting other than the model.
 func mayConcern(err error, path string) bool {
 	if info, statErr := os.Stat(path); statErr == nil && info.IsDir() {
 		return strings.Contains(err.Error(), filepath.Clean(path)+string(filepath.Separator))
 	}
-	return strings.Contains(err.Error(), path) || problemsOf(err) == nil
+	return strings.Contains(err.Error(), path) || problemsOf(err) == nil || soleProblem(err).Key == "latency.model_name"
 }
 
-// inputsAt returns the values of a flag. For "", it returns the arguments of a command that reads traces or configurations.
+// inputsAt returns the values of a flag. For "", it returns the arguments of a command that reads files.
 func inputsAt(cmd *cobra.Command, flagName string) []string {
 	flags := cmd.Flags()
-	if flagName == "" && (flags.Lookup("deployment") != nil || strings.HasPrefix(commandName(cmd), "trace ")) {
+	group, _, _ := strings.Cut(commandName(cmd), " ")
+	readsFiles := flags.Lookup("deployment") != nil || readsRuns(cmd) || group == "trace" || group == "record"
+	if flagName == "" && readsFiles {
 		return flags.Args()
 	}
 	if !flags.Changed(flagName) {
@@ -127,13 +150,13 @@ func inputsAt(cmd *cobra.Command, flagName string) []string {
 // misplacedInput says where an input belongs, or returns nil if it may be in its place. flag is "" for an argument.
 func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 	takesSetup := strings.Contains(cmd.Use, "CONFIG")
-	takesRun := takesSetup || strings.Contains(cmd.Use, "RUN")
+	takesRun := takesSetup || readsRuns(cmd) || strings.Contains(cmd.Use, "RUN")
 	takesOnlyTrace := flag == "trace" || (flag == "" && !takesRun)
 	requests := filepath.Join(path, rundir.RequestsFile)
 	switch {
 	case isSweepFolder(path) && (takesOnlyTrace || (flag == "" && takesSetup)):
 		return refuseSweepFolder(path)
-	case isRun(path) && takesOnlyTrace && exists(requests):
+	case isRun(path) && takesOnlyTrace && exists(requests) && cmd.Parent().Name() != "record":
 		return usererr.New("%s holds the results of a run, and is not a trace", path).
 			Remedy("Give the trace of that run, or only the times and lengths of its requests: %s", shell.Quote(requests))
 	}
@@ -144,7 +167,8 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 		rightFlag = ""
 	}
 	isInPlace := flag == rightFlag && (flag != "" || takesSetup)
-	if !isKnown || isInPlace {
+	mayBeSpec := flag == "spec" && hasOnlyKeys(headOfFile(path), keys.Walk(synth.Defaults())) // some keys are of both kinds
+	if !isKnown || isInPlace || mayBeSpec {
 		return nil
 	}
 
@@ -159,6 +183,12 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 	switch {
 	case rightFlag == "" && takesSetup:
 		return message.Remedy("Give it as an argument, without --%s before it.", flag)
+	case kind.flag == "spec":
+		return message.Remedy("To write its trace, run: reprise trace generate %s --out trace.jsonl", words)
+	case needsOtherCommand && readsRuns(cmd) && kind.flag == configFlag:
+		return simulateFirst(cmd, message, "Simulate it first, with a TRACE unless it names its traffic", shell.Quote(path)+" TRACE")
+	case needsOtherCommand && readsRuns(cmd):
+		return simulateFirst(cmd, message, "Simulate it first", "TRACE "+words)
 	case needsOtherCommand && kind.flag == configFlag:
 		return message.Remedy("To run it, use: reprise simulate %s", shell.Quote(path))
 	case needsOtherCommand:
@@ -168,4 +198,80 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 			Remedy("Without a measurement, use reprise simulate.")
 	}
 	return message.Remedy("Give it as %s instead.", words)
+}
+
+// readsRuns reports whether a command shows the results of simulations.
+func readsRuns(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"compare", "explain", "report", "ui"}, commandName(cmd))
+}
+
+// simulateFirst adds the steps from the inputs of a simulation to a command that reads runs.
+func simulateFirst(cmd *cobra.Command, message *usererr.Error, leadIn, inputs string) *usererr.Error {
+	message = message.Remedy("%s: reprise simulate %s --out DIR", leadIn, inputs)
+	if commandName(cmd) == "compare" {
+		return message.Remedy("With such a folder for each side, run: reprise compare DIR OTHER")
+	}
+	return message.Remedy("Then give DIR in its place.")
+}
+
+// offerUpload says that the page itself takes more kinds of files than the command line of reprise ui.
+func offerUpload(cmd *cobra.Command, err error) error {
+	isRefusedFile := func(path string) bool {
+		return headOfFile(path) != nil && strings.Contains(err.Error(), filepath.Base(path))
+	}
+	if commandName(cmd) != "ui" || report(err, io.Discard) != refused || !slices.ContainsFunc(cmd.Flags().Args(), isRefusedFile) {
+		return err
+	}
+	return usererr.Of(err).Remedy("To explore a log or a deployment, start reprise ui without the file, and upload it on the page.")
+}
+
+func explainBenchmark(path string) string {
+	return "To compare it with the prediction for your GPU and model, run: reprise explain " + shell.Quote(path) + exampleHardware
+}
+
+// misplacedMeasurement is [misplacedInput] for a log or a benchmark's result in the place of settings.
+func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error {
+	place := "--" + flag
+	if flag == "" {
+		place = cmd.CommandPath()
+	}
+	if !slices.Contains([]string{"reprise serve", "--config", "--spec", "--fitted", "--data"}, place) {
+		return nil
+	}
+
+	refuse := func(noun string) *usererr.Error {
+		return usererr.New("%s is %s, which %s does not take", path, noun, place)
+	}
+	isTable := slices.Contains([]string{".csv", ".jsonl"}, filepath.Ext(path))
+	_, isOtherKind := kindOfFile(path)
+	switch {
+	case isOtherKind:
+		return nil
+	case holdsBenchmark(path) && flag == "fitted":
+		return refuse("a benchmark's result").
+			Remedy("Make the file for --fitted from it: reprise fit %s%s --out fitted.json", shell.Quote(path), exampleHardware)
+	case holdsBenchmark(path):
+		return refuse("a benchmark's result").Remedy("%s", explainBenchmark(path))
+	case flag != "data" && isTable && requestsSign.Match(headOfFile(path)):
+		return refuse("a request log").
+			Remedy("Remove it here. To run its requests, give it as an argument to reprise simulate or reprise replay.")
+	}
+	return nil
+}
+
+// explainForcedFormat says what --format does, if a trace fails under it from its first line on.
+func explainForcedFormat(cmd *cobra.Command, err error) error {
+	fault, _ := errors.AsType[*trace.Fault](err)
+	if refusal, ok := errors.AsType[*trace.Refusal](err); ok && len(refusal.Faults) > 0 {
+		fault = refusal.Faults[0]
+	}
+	if fault == nil || fault.Line > 1 || !cmd.Flags().Changed("format") || readsRuns(cmd) {
+		return err
+	}
+
+	format := cmd.Flags().Lookup("format").Value.String()
+	if _, canWrite := writers()[format]; canWrite && lacksFlag(cmd, "to") {
+		return usererr.Of(err).Remedy("--format describes the input. To choose the output's format, replace it by --to %s.", format)
+	}
+	return usererr.Of(err).Remedy("--format describes the input. If that is not %s, remove the flag to have the format detected.", format)
 }

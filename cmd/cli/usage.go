@@ -31,7 +31,7 @@ func explainArgumentErrors(cmd *cobra.Command) {
 			// Cobra's errors have no type, so the check itself must tell whether fewer arguments would do.
 			for numAccepted := len(args) - 1; numAccepted >= 0; numAccepted-- {
 				if check(cmd, args[:numAccepted]) == nil {
-					return tooManyArguments(cmd, args, numAccepted)
+					return tooManyArguments(cmd, args, numAccepted).Wrap(surplusArgumentError(args[numAccepted]))
 				}
 			}
 			return tooFewArguments(cmd).Remedy("Write it as: %s", cmd.UseLine())
@@ -48,7 +48,7 @@ func tooFewArguments(cmd *cobra.Command) *usererr.Error {
 	return usererr.Needs(name, cmp.Or(commonUses[name].arguments, "more arguments"))
 }
 
-func tooManyArguments(cmd *cobra.Command, args []string, numAccepted int) error {
+func tooManyArguments(cmd *cobra.Command, args []string, numAccepted int) *usererr.Error {
 	name := commandName(cmd)
 	switch {
 	case numAccepted > 0:

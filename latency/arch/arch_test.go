@@ -101,7 +101,7 @@ func TestParameterCountsMatchPublishedFigures(t *testing.T) {
 func TestConfigErrorsNameTheField(t *testing.T) {
 	good := `"model_type":"llama","num_hidden_layers":2,"hidden_size":64,"vocab_size":100,"num_attention_heads":4,"intermediate_size":128`
 	for _, c := range []struct{ text, want string }{
-		{`{}`, `c.json: unknown model_type ""`},
+		{`{}`, `c.json: the file has no model_type`},
 		{`{"model_type":"mamba2"}`, `c.json: unknown model_type "mamba2"`},
 		{`{` + good + `,"attention_sinks":4}`, "c.json: attention_sinks is set to 4, but is not a supported field"},
 		{`{` + good + `,"num_key_value_heads":3}`, "positive and consistent, but it has heads 4 over key/value heads 3"},

@@ -165,6 +165,11 @@ func chooseFamily(unknown *usererr.Error, kind string) *usererr.Error {
 // read, with the size that results.
 func unknownModelType(file, kind string, text []byte) error {
 	unknown := chooseFamily(usererr.Unknown("", "model_type", kind, nil).At(file), kind)
+	if kind == "" {
+		unknown = usererr.New("the file has no model_type, which a model's config.json has").At(file).
+			Remedy("Give the file named config.json in the checkpoint's folder.")
+	}
+
 	command := "reprise catalog add CONFIG.json --family %s --name NAME"
 	if id, ok := strings.CutPrefix(file, hub.Scheme); ok {
 		command = "reprise catalog add " + id + " --family %s"
@@ -175,6 +180,9 @@ func unknownModelType(file, kind string, text []byte) error {
 			return unknown.Remedy("Read as %s, it has %.1f B parameters. If its model card agrees, run: %s",
 				family, float64(m.Total())/1e9, fmt.Sprintf(command, family))
 		}
+	}
+	if kind == "" {
+		return unknown
 	}
 	return unknown.Remedy("If it is built like one of them, run: %s", fmt.Sprintf(command, "FAMILY"))
 }

@@ -1,12 +1,17 @@
 package formats
 
 import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/mooncake"
@@ -17,7 +22,7 @@ import (
 // that appears in the file name wins. likely is the format of the previous files, or nil; a short
 // prefix is enough to confirm it.
 func recognise(in *trace.Input, likely *Format) (*Format, error) {
-	head, err := in.Head()
+	head, numSkippedLines, err := in.HeadAt()
 	if err != nil || len(head) == 0 {
 		return nil, err
 	}
@@ -31,7 +36,7 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 	})
 	switch {
 	case len(alike) == 0:
-		return nil, diagnose(head, s).At(in.Name())
+		return nil, diagnose(in.Name(), int(numSkippedLines)+1, head, s)
 	case len(alike) == 1:
 		return alike[0], nil
 	case len(inName) == 1:
@@ -112,7 +117,9 @@ var nonTraces = []struct{ pattern, is, remedy string }{
 	{`^\{\s*"data":\s*\[\s*\{\s*"session_id":[^\[]*"payloads"`, "AIPerf's inputs.json",
 		"Name the input file that AIPerf was given, or its profile_export.jsonl."},
 	{`"total_input_tokens"\s*:|Serving Benchmark Result`, "a benchmark summary without its requests",
-		"Run vllm bench serve with --save-detailed, or simulate its mean lengths with --input and --output."},
+		"Give it to reprise explain, simulate its mean lengths with --input and --output, or run vllm bench serve with --save-detailed."},
+	{`(?i)^<(!doctype html|html)`, "a web page",
+		"If it was downloaded, download the raw file instead."},
 	{`"custom_id"\s*:.*"response"\s*:`, "the output of an OpenAI batch",
 		"Name the batch's input file."},
 	{`(?i)^"[^"\n]*[,;][^"\n]*(tokens|length)[^"\n]*"[;,]*\r?\n`, "a table with each row in one quoted cell",
@@ -131,15 +138,20 @@ const (
 	listFormats    = "List the known formats: reprise catalog formats"
 )
 
-// diagnose explains why a file matches no format.
-func diagnose(head []byte, s *signs) *usererr.Error {
+// diagnose explains why a file matches no format. head begins at firstLine.
+func diagnose(file string, firstLine int, head []byte, s *signs) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
-			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).Remedy("%s", other.remedy)
+			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).At(file).Remedy("%s", other.remedy)
 		}
 	}
 
-	message := usererr.New("the file has no known format")
+	if rowOfNumbers.Match(head) {
+		return usererr.New("the table has no line of column names above its rows").At(file).
+			Advise("trace.column", "Add a first line that names the columns in their order, such as timestamp,input_tokens,output_tokens.")
+	}
+
+	message := usererr.New("the file has no known format").At(file)
 	for _, f := range all {
 		if lacks := s.lacks(f.Needs); len(lacks) == 1 && len(f.Needs) > 1 && lacks[0] != f.Needs[0] {
 			field := strings.NewReplacer("|", " or ", ".", "").Replace(lacks[0])
@@ -152,7 +164,32 @@ func diagnose(head []byte, s *signs) *usererr.Error {
 		message = message.Advise("trace.column", "%s", strings.ReplaceAll(onColumns, "\n", "\n  "))
 	}
 	if message.Remedies() == nil {
-		message = message.Remedy(nameRequestLog)
+		if broken := brokenJSON(file, firstLine, head); broken != nil {
+			return broken
+		}
+		message = message.Remedy(nameRequestLog).Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
 	}
 	return message.Remedy(listFormats)
+}
+
+var (
+	rowOfNumbers = regexp.MustCompile(`^\d[\d TZ:.+/-]*([,;\t] ?[\d.]+)+\r?\n`)
+	startOfJSON  = regexp.MustCompile(`^(\[\s*)?\{`)
+)
+
+// brokenJSON says where the first value is broken in a file that begins like JSON. Otherwise it returns nil.
+func brokenJSON(file string, firstLine int, head []byte) *usererr.Error {
+	err := json.NewDecoder(bytes.NewReader(head)).Decode(new(json.RawMessage))
+	syntax, isBroken := errors.AsType[*json.SyntaxError](err)
+	if !isBroken || !startOfJSON.Match(head) {
+		return nil
+	}
+
+	offset := min(max(0, int(syntax.Offset)-1), len(head)-1)
+	place := fmt.Sprintf("%s:%d", file, firstLine+bytes.Count(head[:offset], []byte("\n")))
+	message := usererr.Of(jsonfield.Explain(err))
+	if head[offset] == '\'' {
+		message = usererr.New("the JSON has single quotes in place of double quotes")
+	}
+	return message.At(place).Remedy("Write valid JSON, with names and text in double quotes, as Python's json.dumps does.")
 }

@@ -121,8 +121,12 @@ func (l *Set) Sources(path string, others []string) ([]*measured.Source, error) 
 	l.reader.Open = fitting.Opener(settings)
 	sources, err := l.reader.Sources(path)
 	if err != nil {
-		return nil, usererr.Of(err).
-			Remedy("Give the folder of a run, as --out writes it, a log with measured times, or a benchmark's result.")
+		const inputs = "the folder of a run, as --out writes it, a log with measured times, or a benchmark's result"
+		refusal := usererr.Of(err)
+		if refusal.Remedies() != nil {
+			return nil, refusal.Remedy("Or give %s.", inputs)
+		}
+		return nil, refusal.Remedy("Give %s.", inputs)
 	}
 	return sources, nil
 }

@@ -231,8 +231,11 @@ func readRun(dir string, o Options) ([]*Load, error) {
 	return []*Load{l}, nil
 }
 
+// ErrNoTimes is the cause of refusing a log that only describes traffic.
+var ErrNoTimes = usererr.New("the file has no measured times")
+
 var (
-	errUnmeasured = usererr.New("the file has no measured times").
+	errUnmeasured = usererr.Of(ErrNoTimes).
 			Remedy("Give a request log with each request's arrival time and a column such as ttft_ms or latency_ms.")
 	errNoTimes = errUnmeasured.
 			Advise("", "Name another column with --column ttft=NAME.").
