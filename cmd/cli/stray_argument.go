@@ -203,11 +203,14 @@ func guessRestOfValue(cmd *cobra.Command, line []string, word string) string {
 		return ""
 	}
 
+	_, statErr := input.Stat(word)
 	isSecondLimit := flag.Name == "slo" && strings.ContainsAny(word, "<>")
 	isSecondPair := slices.Contains([]string{"set", "vary", "column"}, flag.Name) && strings.Contains(word, "=")
 	switch {
 	case flag.Value.Type() == "bool" && slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(word)):
 		return fmt.Sprintf("Write --%s alone to turn it on, or --%s=false to turn it off.", flag.Name, flag.Name)
+	case flag.Name == "json" && filepath.Ext(word) == ".json" && statErr != nil:
+		return "To save what --json prints, redirect it: --json > " + shell.Quote(word)
 	case isSecondPair:
 		return fmt.Sprintf("Repeat the flag before each value: --%s %s", flag.Name, shell.Quote(word))
 	case isSecondLimit || (flag.Name == "vary" && !fileName.MatchString(word)):

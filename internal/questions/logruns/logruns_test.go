@@ -57,7 +57,7 @@ func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
 	expect.Same(t, "the calls of another side", IsCallLog(a+record.CallsSuffix, []string{b}), false)
 
 	_, err = logs.Open([][]string{{written(t, "empty.csv", "")}}, runs.Columns{})
-	expect.Says(t, "no log", err, "Give the folder of a run")
+	expect.Says(t, "no log", err, "Or give the folder of a run")
 }
 
 func TestALogIsReadAsItsRunReadIt(t *testing.T) {
