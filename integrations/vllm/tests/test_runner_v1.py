@@ -159,9 +159,9 @@ def test_an_async_pass_ends_when_awaited(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("parallel", "name"),
     [
-        ({"data_parallel_size": 2}, "with data parallelism:"),
-        ({"prefill_context_parallel_size": 2}, "with prefill context parallelism:"),
-        ({"use_sequence_parallel_moe": True, "enable_dbo": True}, "with sequence-parallel MoE, dual batch overlap:"),
+        ({"data_parallel_size": 2}, "with data parallelism, because"),
+        ({"prefill_context_parallel_size": 2}, "with prefill context parallelism, because"),
+        ({"use_sequence_parallel_moe": True, "enable_dbo": True}, "with sequence-parallel MoE, dual batch overlap, because"),
     ],
 )
 def test_regrouped_rows_are_refused_at_start(folder: Path, parallel: dict[str, Any], name: str) -> None:
