@@ -190,6 +190,9 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	case len(paths) == 1:
 		return usererr.New("compare needs two runs, but only %s was given", args[0]).
 			Remedy("Add the run to compare it with: reprise compare %s OTHER", shell.Quote(args[0]))
+	case len(paths) > 2 && !exists(paths[2][0]):
+		return usererr.New("%s does not exist", paths[2][0]).
+			Remedy("If it names the output, redirect what compare prints: > %s", shell.Quote(paths[2][0]))
 	case len(paths) > 2:
 		return usererr.New("compare cannot tell which of the %d runs are the base", len(paths)).
 			Remedy(`Put "--" between the two sides: reprise compare BASE... -- NEW...`)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -42,13 +43,28 @@ func explainValues(cmd *cobra.Command, err error) error {
 				Remedy("Give each setting its own --vary.")
 		case isInfiniteRate(cmd, problem.Key, value):
 			err = withBurstRemedies(usererr.Of(err))
-		case isRefusedList && cmd.Flags().Lookup("vary") != nil:
+		case isRefusedList && isLengthRange(problem.Key, value):
+			err = usererr.Of(err).Remedy("Give the mean of the lengths. They vary around it, as far as trace.spread says.")
+		case isRefusedList && canVary(cmd, problem.Key):
 			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, list)
 		case isRefusedList:
 			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
 		}
 	}
 	return err
+}
+
+// isLengthRange reports whether a value gives the shortest and the longest length where their mean belongs.
+func isLengthRange(key, value string) bool {
+	return (key == "trace.input" || key == "trace.output") && valueRange.MatchString(value)
+}
+
+// canVary reports whether a command's own --vary takes a key.
+func canVary(cmd *cobra.Command, key string) bool {
+	if cmd.Name() == "recommend" {
+		return recommend.MayVary(key)
+	}
+	return cmd.Flags().Lookup("vary") != nil
 }
 
 // variedValues returns a list or a range as --vary takes it, or "" for any other value.

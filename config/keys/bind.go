@@ -3,6 +3,7 @@ package keys
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -182,6 +183,12 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 	}
 
 	message := mismatch(n, "a section with keys and values")
+	if text, isText := n.(*ast.StringNode); isText {
+		if end := strings.IndexAny(text.Value, ":="); end > 0 && slices.Contains(names(section), text.Value[:end]) {
+			return message.Remedy(`Put a colon and a space after each key, as in "%s: VALUE".`, text.Value[:end])
+		}
+	}
+
 	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"} // a lone value is most likely meant for one of these
 	for _, name := range append(mainKeys, names(section)...) {
 		if value, _ := find(section, name); value.IsValid() && !isSection(value.Type()) {

@@ -350,7 +350,8 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 	}
 
 	allKeys := walk(r.into, "")
-	if other := firstKeyNamed(allKeys, func(name string) bool { return name == key }); other != "" {
+	underscoredKey := strings.ReplaceAll(key, "-", "_") // the engines' own files have hyphens
+	if other := firstKeyNamed(allKeys, func(name string) bool { return name == underscoredKey }); other != "" {
 		return cmp.Or(flagKey, other)
 	}
 	if near := synonyms.Misspelt(key, names(section)); near != "" {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -151,7 +153,7 @@ func checkQuestion(q *Question) error {
 		}
 	}
 	axes := slices.Concat(q.Axes, q.Also)
-	for _, key := range []string{"trace", "arrival", "limits", "sla", "metrics", "cluster.scaling", "cluster.faults"} {
+	for _, key := range commonSections {
 		for _, axis := range axes {
 			if (sweep.Grid{axis}).Sets(q.Base, key) {
 				return sweep.CannotVary(&axis, axis.Name).
@@ -167,4 +169,13 @@ func checkQuestion(q *Question) error {
 		}
 	}
 	return nil
+}
+
+// commonSections are the same for all candidates.
+var commonSections = []string{"trace", "arrival", "limits", "sla", "metrics", "cluster.scaling", "cluster.faults"}
+
+// MayVary reports whether the user may list values for a key. The search itself chooses the numbers of instances.
+func MayVary(key string) bool {
+	isCommon := slices.ContainsFunc(commonSections, func(section string) bool { return keys.Within(key, section) })
+	return !isCommon && !strings.HasSuffix(key, ".num_instances")
 }

@@ -178,7 +178,8 @@ func (c *Command) store(f spelling, option, field string, values []script.Word) 
 		fields := gjson.Parse(text)
 		if !gjson.Valid(text) || !fields.IsObject() { // The text is not shown, because it may hold a secret.
 			return usererr.New("the value of %s is not a valid JSON object", option).
-				Remedy(`Put single quotes around it and double quotes inside, as in '{"key": "value"}'.`)
+				Remedy(`Put single quotes around it and double quotes inside, as in '{"key": "value"}'.`).
+				Advise("", `If the whole command stands in double quotes, write each inner one as \".`)
 		}
 		c.storeFields(name, fields)
 		return nil
