@@ -142,7 +142,8 @@ func explainMissingArgument(cmd *cobra.Command, line []string, word string, err 
 // withExample adds the commonest use of a command, or else the first example of its help.
 func withExample(cmd *cobra.Command, message *usererr.Error) *usererr.Error {
 	for _, command := range slices.Concat(commonUses[commandName(cmd)].example, strings.Split(cmd.Example, "\n")) {
-		if command = strings.TrimSpace(command); strings.HasPrefix(command, cmd.CommandPath()+" ") {
+		command = strings.TrimSpace(command)
+		if strings.HasPrefix(command, cmd.CommandPath()+" ") {
 			return message.Remedy("For example: %s", command)
 		}
 	}
