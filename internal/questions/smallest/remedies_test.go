@@ -126,6 +126,17 @@ func checkStarts(t *testing.T, sources config.Sources) {
 	}
 }
 
+// A token of llama-3.1-70b has 164 kB of KV cache on each of two GPUs. Beside 70.6 GB of weights and the working
+// memory, an H100 holds the 5.4 GB of 32,768 tokens, but not the 10.7 GB of twice as many.
+func TestAShorterContextIsTheLongestThatStarts(t *testing.T) {
+	_, err := config.Load(config.Sources{Traceless: true, Set: []string{"latency.gpu=h100", "latency.model_name=llama-3.1-70b"}})
+
+	const want = "--set engine.tensor_parallel_size=2 --set engine.max_model_len=32768"
+	if got := WithRemedies(err).Error(); !strings.Contains(got, want) {
+		t.Errorf("got %q, want the remedy %q", got, want)
+	}
+}
+
 func TestRemediesReachTheMessageAndTheProblem(t *testing.T) {
 	const fourGPUs = "Use --set engine.tensor_parallel_size=4."
 	for settings, want := range map[string]string{
