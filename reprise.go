@@ -24,7 +24,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -51,7 +51,7 @@ func ReadTrace(paths ...string) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rebuilt.InMemory(t)
+	return frommetrics.InMemory(t)
 }
 
 // Simulate runs c on t, or on c's own trace if t is nil. It modifies neither, so goroutines may share

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 func TestStandInsCanBeSimulated(t *testing.T) {
@@ -22,9 +22,9 @@ func TestStandInsCanBeSimulated(t *testing.T) {
 }
 
 func TestDividedAttentionGainsWhatWasPublished(t *testing.T) {
-	folder := outside.Folder(outside.MeasurementsVariable)
+	folder := externaldata.Folder(externaldata.MeasurementsVariable)
 	if folder == "" || testing.Short() {
-		t.Skip("needs the published runs: set", outside.MeasurementsVariable, "to their folder")
+		t.Skip("needs the published runs: set", externaldata.MeasurementsVariable, "to their folder")
 	}
 	cases, err := ReadFiles([]string{filepath.Join(folder, "tiers", "tiers.csv")})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/profile"
@@ -16,7 +16,7 @@ import (
 
 // The laws were fitted to prompts of up to 16,384 tokens without cached ones.
 func TestLawsHoldForLongContexts(t *testing.T) {
-	paths, _ := filepath.Glob(filepath.Join(outside.Data(t, "accuracy/testdata/cudnn"), "*_sxm_*.csv.gz"))
+	paths, _ := filepath.Glob(filepath.Join(externaldata.Data(t, "accuracy/testdata/cudnn"), "*_sxm_*.csv.gz"))
 	var errors []float64
 	for _, path := range paths {
 		name, _, _ := strings.Cut(filepath.Base(path), "_cudnn")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/predict"
 )
@@ -17,7 +17,7 @@ import (
 // TPOT and 5 % in all other statistics.
 func TestTablesReproduceARecordedRun(t *testing.T) {
 	for _, folder := range []string{"rtx4090-llama-3.1-8b", "rtxpro6000-qwen3-32b-tp2"} {
-		path := outside.Data(t, "accuracy/testdata/"+folder)
+		path := externaldata.Data(t, "accuracy/testdata/"+folder)
 		if strings.HasSuffix(folder, "tp2") {
 			path = withBusBandwidth(t, path, 16e9) // as in its authors' configuration
 		}

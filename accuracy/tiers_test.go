@@ -8,15 +8,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
 // The short published runs of trust B with a host memory or a store gain about what is predicted.
 func TestCacheTiersGainWhatWasMeasured(t *testing.T) {
-	table := filepath.Join(os.Getenv(outside.MeasurementsVariable), "tiers", "tiers.csv")
+	table := filepath.Join(os.Getenv(externaldata.MeasurementsVariable), "tiers", "tiers.csv")
 	if _, err := os.Stat(table); err != nil || testing.Short() {
-		t.Skipf("takes seconds, and needs tiers/tiers.csv under %s", outside.MeasurementsVariable)
+		t.Skipf("takes seconds, and needs tiers/tiers.csv under %s", externaldata.MeasurementsVariable)
 	}
 	cases, err := ReadFiles([]string{table})
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/setting"
 
-	"github.com/reprise-sim/reprise/internal/base/elementary"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
 )
 
 func init() {
@@ -39,16 +39,16 @@ type LogNormal struct{ Mu, Sigma float64 }
 //	σ² = ln(1 + (std/mean)²)    μ = ln(mean) − σ²/2
 func NewLogNormal(mean, stdDev float64) LogNormal {
 	cv := stdDev / mean
-	variance := elementary.Ln(1 + float64(cv*cv))
-	return LogNormal{Mu: elementary.Ln(mean) - float64(variance/2), Sigma: math.Sqrt(variance)}
+	variance := portablemath.Ln(1 + float64(cv*cv))
+	return LogNormal{Mu: portablemath.Ln(mean) - float64(variance/2), Sigma: math.Sqrt(variance)}
 }
 
 // Draw implements [Distribution].
 func (l LogNormal) Draw(r *Rand) float64 {
-	return elementary.Exp(l.Mu + float64(l.Sigma*r.Normal()))
+	return portablemath.Exp(l.Mu + float64(l.Sigma*r.Normal()))
 }
 
 // Expected is e^(μ + σ²/2).
 func (l LogNormal) Expected() float64 {
-	return elementary.Exp(l.Mu + float64(l.Sigma*l.Sigma/2))
+	return portablemath.Exp(l.Mu + float64(l.Sigma*l.Sigma/2))
 }

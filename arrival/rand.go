@@ -6,7 +6,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/reprise-sim/reprise/internal/base/elementary"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
 )
 
 // Rand is a SplitMix64 generator, with period 2^64. It is not safe for concurrent use.
@@ -39,7 +39,7 @@ func (r *Rand) Below(n uint64) uint64 {
 func (r *Rand) Float64() float64 { return float64(float64(r.Uint64()>>11) / (1 << 53)) }
 
 // Exponential returns an exponential variate with mean 1: −ln(1 − U).
-func (r *Rand) Exponential() float64 { return -elementary.Ln(1 - r.Float64()) }
+func (r *Rand) Exponential() float64 { return -portablemath.Ln(1 - r.Float64()) }
 
 // Normal returns a standard normal variate. It uses Marsaglia's polar form of the Box–Muller
 // transform, which needs no sine. It discards the second value of each pair, so that a stream has no
@@ -49,7 +49,7 @@ func (r *Rand) Normal() float64 {
 		u, v := float64(2*r.Float64())-1, float64(2*r.Float64())-1
 		s := float64(u*u) + float64(v*v)
 		if s > 0 && s < 1 {
-			return float64(u * math.Sqrt(-2*elementary.Ln(s)/s))
+			return float64(u * math.Sqrt(-2*portablemath.Ln(s)/s))
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (r *Rand) Normal() float64 {
 // (2000), with their boost for shapes below 1.
 func (r *Rand) Gamma(shape float64) float64 {
 	if shape < 1 {
-		boost := elementary.Exp(elementary.Ln(1-r.Float64()) / shape)
+		boost := portablemath.Exp(portablemath.Ln(1-r.Float64()) / shape)
 		return float64(r.Gamma(shape+1) * boost)
 	}
 	d := shape - 1./3
@@ -71,8 +71,8 @@ func (r *Rand) Gamma(shape float64) float64 {
 			continue
 		}
 		v = float64(v * v * v)
-		accept := float64(0.5*x*x) + d - float64(d*v) + float64(d*elementary.Ln(v))
-		if elementary.Ln(1-r.Float64()) < accept {
+		accept := float64(0.5*x*x) + d - float64(d*v) + float64(d*portablemath.Ln(v))
+		if portablemath.Ln(1-r.Float64()) < accept {
 			return float64(d * v)
 		}
 	}

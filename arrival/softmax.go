@@ -1,6 +1,6 @@
 package arrival
 
-import "github.com/reprise-sim/reprise/internal/base/elementary"
+import "github.com/reprise-sim/reprise/internal/base/portablemath"
 
 // Softmax picks index i with a probability proportional to e^logits[i], given a uniform
 // number u in [0, 1). Logits are at most 0, and one is 0; they are overwritten. The
@@ -8,7 +8,7 @@ import "github.com/reprise-sim/reprise/internal/base/elementary"
 func Softmax(logits []float64, u float64) int {
 	sum := 0.0
 	for i, x := range logits {
-		logits[i] = elementary.Exp(x)
+		logits[i] = portablemath.Exp(x)
 		sum += logits[i]
 	}
 	below := 0.0

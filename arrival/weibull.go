@@ -1,6 +1,6 @@
 package arrival
 
-import "github.com/reprise-sim/reprise/internal/base/elementary"
+import "github.com/reprise-sim/reprise/internal/base/portablemath"
 
 // Weibull draws from the Weibull distribution with a shape above 0 and scale 1.
 func (r *Rand) Weibull(shape float64) float64 {
@@ -8,5 +8,5 @@ func (r *Rand) Weibull(shape float64) float64 {
 	if e <= 0 {
 		return 0
 	}
-	return elementary.Exp(elementary.Ln(e) / shape)
+	return portablemath.Exp(portablemath.Ln(e) / shape)
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // eagleRates are the rates at which the drafts of EAGLE are accepted.
@@ -61,7 +61,7 @@ const llama70 = "--gpu h200-sxm --model llama-3.1-70b "
 
 // wekaFiles returns Weka's traces of coding agents, if REPRISE_TRACES has them.
 func wekaFiles() []string {
-	files, _ := filepath.Glob(filepath.Join(outside.Folder(outside.TracesVariable), "weka-agentic", "*.json")) // the pattern is valid
+	files, _ := filepath.Glob(filepath.Join(externaldata.Folder(externaldata.TracesVariable), "weka-agentic", "*.json")) // the pattern is valid
 	return files
 }
 

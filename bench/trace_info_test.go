@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -21,7 +21,7 @@ import (
 //
 //	go test -run - -bench TraceInfo -benchtime 1x ./bench
 func BenchmarkTraceInfo(b *testing.B) {
-	b.Run("conversation", func(b *testing.B) { describeTrace(b, outside.Data(b, mooncakeTrace)) })
+	b.Run("conversation", func(b *testing.B) { describeTrace(b, externaldata.Data(b, mooncakeTrace)) })
 	b.Run("agents-1GB", func(b *testing.B) { describeTrace(b, agentCorpus(b, 1e9)) })
 }
 

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // source is a trace that the benchmark writes once. It is plain text, which every program reads.
@@ -50,7 +50,7 @@ const mooncakeTrace = "bench/testdata/conversation_trace.jsonl.gz" // below REPR
 
 // hourOfChat returns Mooncake's conversation trace, or without REPRISE_DATA a similar one.
 func hourOfChat() (source, figures) {
-	dir := outside.Folder(outside.DataVariable)
+	dir := externaldata.Folder(externaldata.DataVariable)
 	if dir == "" {
 		return generated("long-prompts.jsonl", 12_000, "--spec", filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), figures{}
 	}

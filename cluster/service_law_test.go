@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/reprise-sim/reprise/cluster/internal/literal"
+	"github.com/reprise-sim/reprise/cluster/internal/refsim"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
 	"github.com/reprise-sim/reprise/kvcache"
@@ -30,14 +30,14 @@ func TestMain(m *testing.M) {
 
 // drawnFleet is a random bucketed service with its workload.
 type drawnFleet struct {
-	literal.Settings
-	calls   []literal.Call
+	refsim.Settings
+	calls   []refsim.Call
 	outputs []*token.Seq // by call; nil if the output is not reusable
 }
 
 // drawFleet draws tight limits, shared prefixes and many simultaneous events.
 func drawFleet(t *rapid.T) *drawnFleet {
-	f := &drawnFleet{Settings: literal.Settings{Engine: drawScarcity(t), Seed: uint64(rapid.IntRange(0, 3).Draw(t, "seed"))}}
+	f := &drawnFleet{Settings: refsim.Settings{Engine: drawScarcity(t), Seed: uint64(rapid.IntRange(0, 3).Draw(t, "seed"))}}
 	price := rapid.SampledFrom([]float64{0, 1, 2, 4, 0.1, 1.7})
 	if rapid.IntRange(0, 3).Draw(t, "model") == 0 {
 		f.Model = latency.Polynomial{}
@@ -175,7 +175,7 @@ func (f *drawnFleet) drawCalls(t *rapid.T) {
 // offer adds a call that has been drawn.
 func (f *drawnFleet) offer(row int, d drawn, each int, atMs float64) {
 	n := max(0, len(d.prompt)*each-d.cut)
-	c := literal.Call{Row: row, ID: fmt.Sprint("r", row), AtMs: atMs, Session: fmt.Sprint("s", d.session), Priority: d.priority, Prompt: n, Output: len(d.output)}
+	c := refsim.Call{Row: row, ID: fmt.Sprint("r", row), AtMs: atMs, Session: fmt.Sprint("s", d.session), Priority: d.priority, Prompt: n, Output: len(d.output)}
 	var output *token.Seq
 	if d.known > 0 {
 		c.Content = token.Blocks(d.prompt, each, n, 0)
@@ -338,7 +338,7 @@ func tellRow(r *metrics.Row) string {
 
 // playPlainly runs the calls on the reference implementation.
 func (f *drawnFleet) playPlainly(t *rapid.T) *account {
-	v := literal.New(&f.Settings)
+	v := refsim.New(&f.Settings)
 	if err := v.Run(f.calls); err != nil {
 		t.Fatal(err)
 	}
@@ -392,7 +392,7 @@ func (a *account) compare(t *rapid.T, want *account) {
 	same("passes of instance", a.passes, want.passes)
 }
 
-// Requests, routing decisions and transfers match the reference implementation in package literal.
+// Requests, routing decisions and transfers match the reference implementation in package refsim.
 func TestTheServiceMatchesTheReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFleet(t)

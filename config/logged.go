@@ -2,16 +2,16 @@ package config
 
 import (
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // sampleLog lets the run compare its times with those of the trace, if that has some for this load.
 func (s *Simulation) sampleLog(o *run.Options) (err error) {
-	if !measured.Comparable(s.trace, s.config.Arrival) {
+	if !measurement.Comparable(s.trace, s.config.Arrival) {
 		return nil
 	}
-	s.logged, err = measured.NewSample(s.trace, s.config.SLA)
+	s.logged, err = measurement.NewSample(s.trace, s.config.SLA)
 	observe := o.Row
 	o.Row = func(r *metrics.Row) {
 		s.logged.Add(r)

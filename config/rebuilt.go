@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
@@ -45,7 +45,7 @@ func (t *Trace) rebuild(files []*trace.Input, longest int) (trace.Trace, error) 
 	if p.Err() != nil {
 		return nil, p.Err()
 	}
-	var found *rebuilt.Traffic
+	var found *frommetrics.Traffic
 	if files == nil {
 		found, err = traffic.Fetch(t.Path[0], selection, longest)
 	} else {
@@ -55,7 +55,7 @@ func (t *Trace) rebuild(files []*trace.Input, longest int) (trace.Trace, error) 
 		return nil, err
 	}
 	if t.Sharing != "" && t.Sharing != formats.Auto {
-		found.Verdict = rebuilt.Stated
+		found.Verdict = frommetrics.Stated
 		found.Prefixes = 0
 	}
 	switch t.Sharing {
@@ -76,7 +76,7 @@ func (t *Trace) useKept() {
 
 // checked returns rebuilt traffic after it has been tried on the servers that counted it, and any other trace as it is.
 func (c *Config) checked(t trace.Trace) trace.Trace {
-	own, ok := t.(*rebuilt.Trace)
+	own, ok := t.(*frommetrics.Trace)
 	if !ok || own.Verdict != "" {
 		return t
 	}
@@ -113,7 +113,7 @@ func (c *Config) addsRouter() bool {
 
 // observedFleet returns the plan of today's servers in the observed number, under the traffic as it came. Unless their
 // router is known, they get one that suits the guess.
-func (c *Config) observedFleet(t *rebuilt.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
+func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
 	written := new(keys.Copy(*c))
 	written.unresolve()
 	written.serverText.gpus = 0
@@ -151,7 +151,7 @@ func (c *Config) observedFleet(t *rebuilt.Traffic) (_ *run.Plan, hasRouter bool,
 	return plan, hasRouter, nil
 }
 
-// simulateRows is a [rebuilt.Simulator] for a plan.
+// simulateRows is a [frommetrics.Simulator] for a plan.
 func simulateRows(plan *run.Plan, t trace.Trace, row func(*metrics.Row) bool) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()

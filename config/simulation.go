@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -128,7 +128,7 @@ type Simulation struct {
 	folder folder
 	trace  trace.Trace
 	run    *run.Simulation
-	logged *measured.Sample // nil unless the trace has measured times for this load
+	logged *measurement.Sample // nil unless the trace has measured times for this load
 }
 
 // Prepare resolves c, reads the trace and builds the simulation. An error means that the
@@ -154,8 +154,8 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		s.trace = c.checked(s.trace)
 	}
 	if err == nil {
-		_, c.keepsTrace = s.trace.(*rebuilt.Trace)
-		err = cmp.Or(ctx.Err(), c.describe(plan, o.Tool), rebuilt.Keep(s.trace, options.Draft))
+		_, c.keepsTrace = s.trace.(*frommetrics.Trace)
+		err = cmp.Or(ctx.Err(), c.describe(plan, o.Tool), frommetrics.Keep(s.trace, options.Draft))
 	}
 	if err != nil {
 		return err

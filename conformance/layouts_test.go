@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -36,7 +36,7 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 		}
 	}
 	if len(layouts) == 0 {
-		t.Skip("needs a layouts.jsonl in the folder of", outside.OracleVariable)
+		t.Skip("needs a layouts.jsonl in the folder of", externaldata.OracleVariable)
 	}
 	for _, want := range layouts {
 		l := latency.Defaults()

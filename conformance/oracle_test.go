@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // moduleRoot is the base of relative folders.
@@ -23,7 +23,7 @@ const moduleRoot = ".."
 func indexes(t testing.TB) []string {
 	t.Helper()
 	roots := []string{filepath.Join(moduleRoot, "testdata", "oracle")}
-	if dir := outside.Folder(outside.OracleVariable); dir != "" {
+	if dir := externaldata.Folder(externaldata.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
 	var found []string
@@ -45,9 +45,9 @@ func indexes(t testing.TB) []string {
 // "engine" and "cases", or a plain list whose folder name serves as the engine. A copy of a
 // bundled case, with the same names of folder and case, runs only once.
 func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessage), accepts func(engine string) bool) {
-	if outside.Folder(outside.OracleVariable) == "" {
+	if externaldata.Folder(externaldata.OracleVariable) == "" {
 		t.Run("outside", func(t *testing.T) {
-			t.Skip("needs the cases on public traces: set", outside.OracleVariable, "to their folder")
+			t.Skip("needs the cases on public traces: set", externaldata.OracleVariable, "to their folder")
 		})
 	}
 	seen := map[string]bool{}

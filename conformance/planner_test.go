@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -95,7 +95,7 @@ func (r plannerTraffic) window(t *testing.T) fleet.Traffic {
 }
 
 func TestPlanner(t *testing.T) {
-	dir := cmp.Or(outside.Folder(outside.PlannerVariable), filepath.Join(moduleRoot, "testdata", "planner"))
+	dir := cmp.Or(externaldata.Folder(externaldata.PlannerVariable), filepath.Join(moduleRoot, "testdata", "planner"))
 	cases := readLines[plannerCase](t, dir, "cases.jsonl")
 	if len(cases) == 0 {
 		t.Fatal("no case found")

@@ -14,7 +14,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
@@ -27,9 +27,9 @@ func TestTracesHaveTheirKnownFigures(t *testing.T) {
 	own := filepath.Join(moduleRoot, "trace/formats/testdata/public")
 	t.Run("own", func(t *testing.T) { checkFigures(t, own, readFile(t, own, "expected.json")) })
 	t.Run("published", func(t *testing.T) {
-		checkFigures(t, outside.Data(t, "trace/formats/testdata/public"), readFile(t, own, "published.json"))
+		checkFigures(t, externaldata.Data(t, "trace/formats/testdata/public"), readFile(t, own, "published.json"))
 	})
-	if dir := outside.Folder(outside.TracesVariable); dir != "" {
+	if dir := externaldata.Folder(externaldata.TracesVariable); dir != "" {
 		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, readFile(t, dir, "expected.json")) })
 	}
 }

@@ -96,7 +96,7 @@ func paragraphs(text string) (all []string) {
 }
 
 // outsideFile marks a line whose paths are below REPRISE_DATA.
-var outsideFile = regexp.MustCompile(`outside\.Data\(|REPRISE_DATA`)
+var outsideFile = regexp.MustCompile(`externaldata\.Data\(|REPRISE_DATA`)
 
 // missing returns the broken references in a line.
 func missing(t *testing.T, file, line string) (names []string) {

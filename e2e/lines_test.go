@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // line is the command of a server, and what its engine must say to it.
@@ -30,7 +30,7 @@ type line struct {
 
 // checkpoints returns a folder without weights for each model.
 func checkpoints(t *testing.T, names ...string) map[string]string {
-	configs := outside.Data(t, "latency/arch/testdata/configs")
+	configs := externaldata.Data(t, "latency/arch/testdata/configs")
 	folders := map[string]string{}
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(configs, name+".json"))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -78,7 +78,7 @@ func (u *Unreleased) missingTraceError(dir string, run *rundir.Run) error {
 	message := usererr.New("%q was not released in this run, which left out %s (%s)",
 		u.Request, callsLeftOut, strings.Join(u.Reasons, ", ")).At(dir)
 
-	if traces := run.Info.Traces; len(traces) == 1 && traces[0].Format == assumed.Format {
+	if traces := run.Info.Traces; len(traces) == 1 && traces[0].Format == frommeans.Format {
 		return message.Remedy("Name a request_id from %s. The traffic was generated, so no file lists the other calls.",
 			filepath.Join(dir, rundir.RequestsFile))
 	}

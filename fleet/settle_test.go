@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -190,9 +190,9 @@ func TestTheFullPoolGrows(t *testing.T) {
 // On Azure's conversation trace, slo costs at most 1 % more than the smallest fixed fleet that attains 99 %, and loses at most 3 points.
 func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 	slow.Skip(t)
-	dir := outside.Folder(outside.TracesVariable)
+	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" {
-		t.Skipf("needs Azure's trace of 2023: set %s", outside.TracesVariable)
+		t.Skipf("needs Azure's trace of 2023: set %s", externaldata.TracesVariable)
 	}
 	trace := filepath.Join(dir, "azure-llm-2023", "AzureLLMInferenceTrace_conv.csv")
 	for _, c := range []struct {

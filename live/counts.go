@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
@@ -43,8 +43,8 @@ type counts struct {
 	plugin []*probe.Counters // nil for a server without the plug-in
 	// From /metrics. A value is −1 if it is not reported, and −2 ([fell]) if the counter has decreased.
 	preemptions, outputs []int64
-	partial              []bool          // the metrics describe only some of the run
-	drafts               []*drafts.Count // nil if not reported, or if they fell
+	partial              []bool              // the metrics describe only some of the run
+	drafts               []*draftreuse.Count // nil if not reported, or if they fell
 }
 
 // fell marks a counter that is lower than before: the server has restarted, or another worker has answered.
@@ -58,7 +58,7 @@ func (r *Replay) count(ctx context.Context) counts {
 	ctx, stop := context.WithTimeout(ctx, countTimeout)
 	defer stop()
 	n := len(r.watched())
-	c := counts{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*drafts.Count, n)}
+	c := counts{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*draftreuse.Count, n)}
 	for i, server := range r.watched() {
 		if server.Package != nil {
 			c.plugin[i] = r.prober(server.URL).Counters(ctx)
@@ -184,7 +184,7 @@ func (c counts) since(before counts) counts {
 		}
 		c.preemptions[i] = change(c.preemptions[i], before.preemptions[i])
 		c.outputs[i] = change(c.outputs[i], before.outputs[i])
-		c.drafts[i] = drafts.Between(before.drafts[i], c.drafts[i])
+		c.drafts[i] = draftreuse.Between(before.drafts[i], c.drafts[i])
 	}
 	return c
 }

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
@@ -29,7 +29,7 @@ func (r *Replay) recallRecording(ctx context.Context) {
 		})
 	}
 	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeIt) {
-		r.earlier = append(r.earlier, drafts.Earlier{In: "the recording", Count: drafts.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
+		r.earlier = append(r.earlier, draftreuse.Earlier{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
 	}
 }
 
@@ -42,16 +42,16 @@ func (r *Replay) runUnmeasured(ctx context.Context, l *loop, name string) error 
 	err := errors.Join(l.run(ctx), l.close())
 	if c := r.count(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
 		rest := max(0, r.trace.Report().OutputTokens-c.Outputs)
-		c.Add(drafts.Count{Accepted: rest, Outputs: rest})
-		r.earlier = append(r.earlier, drafts.Earlier{In: name, Count: *c})
+		c.Add(draftreuse.Count{Accepted: rest, Outputs: rest})
+		r.earlier = append(r.earlier, draftreuse.Earlier{In: name, Count: *c})
 	}
 	return err
 }
 
 // draftsOr returns the drafts that the servers' metrics have counted, or else those that their responses have. It is
 // nil if there are no output tokens.
-func (c counts) draftsOr(ofResponses drafts.Count) *drafts.Count {
-	var sum drafts.Count
+func (c counts) draftsOr(ofResponses draftreuse.Count) *draftreuse.Count {
+	var sum draftreuse.Count
 	for i, one := range c.drafts {
 		if one != nil && !c.partial[i] {
 			sum.Add(*one)
@@ -67,10 +67,10 @@ func (c counts) draftsOr(ofResponses drafts.Count) *drafts.Count {
 }
 
 // draftsOf returns the drafts of a repetition, or nil if no server has counted them.
-func (p plan) draftsOf(b *collector, c counts) *drafts.Run {
+func (p plan) draftsOf(b *collector, c counts) *draftreuse.Run {
 	count := c.draftsOr(b.drafts)
 	if count == nil {
 		return nil
 	}
-	return &drafts.Run{Count: *count, Earlier: p.EarlierDrafts}
+	return &draftreuse.Run{Count: *count, Earlier: p.EarlierDrafts}
 }

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -32,7 +32,7 @@ type plan struct {
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // written by versions without findings
 	// EarlierDrafts has the earlier passes of the servers over the same work.
-	EarlierDrafts []drafts.Earlier `json:",omitempty"`
+	EarlierDrafts []draftreuse.Earlier `json:",omitempty"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -17,22 +17,22 @@ const (
 
 // liveFile is live.json.
 type liveFile struct {
-	Schema   string      `json:"schema"`
-	Version  int         `json:"version"`
-	Faithful bool        `json:"faithful"`
-	Force    string      `json:"force"`
-	Exact    string      `json:"exact"` // the fidelity level, if no call differs
-	Fidelity Fidelity    `json:"fidelity"`
-	Failures Failures    `json:"failures"`
-	Tools    ToolRuns    `json:"tools"`
-	Lag      Lag         `json:"lag"`
-	Servers  []liveView  `json:"servers"`
-	Valid    bool        `json:"valid"` // the client kept up
-	Client   Client      `json:"client"`
-	Warm     WarmCache   `json:"warm_cache"`
-	Drafts   *drafts.Run `json:"drafts,omitempty"`
-	Astray   []string    `json:"astray,omitempty"`
-	Notes    []string    `json:"notes,omitempty"`
+	Schema   string          `json:"schema"`
+	Version  int             `json:"version"`
+	Faithful bool            `json:"faithful"`
+	Force    string          `json:"force"`
+	Exact    string          `json:"exact"` // the fidelity level, if no call differs
+	Fidelity Fidelity        `json:"fidelity"`
+	Failures Failures        `json:"failures"`
+	Tools    ToolRuns        `json:"tools"`
+	Lag      Lag             `json:"lag"`
+	Servers  []liveView      `json:"servers"`
+	Valid    bool            `json:"valid"` // the client kept up
+	Client   Client          `json:"client"`
+	Warm     WarmCache       `json:"warm_cache"`
+	Drafts   *draftreuse.Run `json:"drafts,omitempty"`
+	Astray   []string        `json:"astray,omitempty"`
+	Notes    []string        `json:"notes,omitempty"`
 }
 
 // liveView is a server in live.json.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/metrics"
@@ -111,7 +111,7 @@ func (g repetitionGroup) describeExperts() string {
 }
 
 func (g repetitionGroup) describeDrafts() string {
-	var total drafts.Count
+	var total draftreuse.Count
 	for _, r := range g {
 		if r.drafts != nil {
 			total.Accepted += r.drafts.Accepted

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/record/internal/cassette"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -74,7 +74,7 @@ func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, 
 	out, e := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
 	start := &j.Start
-	sealer := seal.Writer{Rows: len(g.Calls)} // lets a reader detect that the log was cut or altered
+	sealer := checksum.Writer{Rows: len(g.Calls)} // lets a reader detect that the log was cut or altered
 	loader := j.NewLoader()
 	err = e.Encode(callsHead{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,

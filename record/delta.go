@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/reprise-sim/reprise/record/internal/chathistory"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/lineage"
-	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
@@ -16,9 +16,9 @@ import (
 // messages and experts. It only learns of successful writes. It is safe for concurrent use.
 type deltaEncoder struct {
 	mu    sync.Mutex
-	tree  *lineage.Tree // the token ids of the calls
-	spill *scratch      // the part of tree that is not in memory
-	talks *talk.Book    // the messages of the calls
+	tree  *lineage.Tree     // the token ids of the calls
+	spill *scratch          // the part of tree that is not in memory
+	talks *chathistory.Book // the messages of the calls
 	// routed maps each call to the number of its leading tokens whose MoE expert ids are in the journal.
 	routed map[int64]int
 	// images has the image digests of each conversation that the server may hold, by response id and conversation id.
@@ -33,7 +33,7 @@ const residentTokens = 8 << 20
 func newDeltaEncoder(dir string, redacted bool) *deltaEncoder {
 	spill := &scratch{dir: dir}
 	return &deltaEncoder{
-		tree: lineage.New(residentTokens, spill), spill: spill, talks: talk.New(redacted),
+		tree: lineage.New(residentTokens, spill), spill: spill, talks: chathistory.New(redacted),
 		routed: map[int64]int{}, images: map[string][]uint64{},
 	}
 }
@@ -43,7 +43,7 @@ func (k *deltaEncoder) close() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.spill.close()
-	k.tree, k.talks = lineage.New(0, k.spill), talk.New(true)
+	k.tree, k.talks = lineage.New(0, k.spill), chathistory.New(true)
 }
 
 // ids holds a call's token ids and their sources.

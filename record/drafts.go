@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -13,11 +13,11 @@ import (
 // draftCounts counts the draft tokens that the server accepts during a recording. It is safe for concurrent use.
 type draftCounts struct {
 	mu        sync.Mutex
-	responses drafts.Count  // of the responses that count them
-	atStart   *drafts.Count // the server's metrics; nil unless they count them
+	responses draftreuse.Count  // of the responses that count them
+	atStart   *draftreuse.Count // the server's metrics; nil unless they count them
 }
 
-func (d *draftCounts) add(c drafts.Count) {
+func (d *draftCounts) add(c draftreuse.Count) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.responses.Add(c)
@@ -46,7 +46,7 @@ func (r *Recorder) acceptedDrafts(ctx context.Context) *trace.Drafts {
 	defer d.mu.Unlock()
 	c := &d.responses
 	if d.atStart != nil {
-		c = drafts.Between(d.atStart, serverinfo.Drafts(serverinfo.ParseMetrics(get("/metrics"))))
+		c = draftreuse.Between(d.atStart, serverinfo.Drafts(serverinfo.ParseMetrics(get("/metrics"))))
 	}
 	if c == nil || c.Outputs == 0 || !r.opts.DescribeServer {
 		return nil

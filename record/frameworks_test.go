@@ -18,7 +18,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -149,7 +149,7 @@ func replayTime(t *testing.T, path, url string) time.Duration {
 // An agent is recorded on a slow server. Its replay on a fast one takes as long as the agent itself does there,
 // unless the recorder has said that it is in doubt. With the header that it names, it is never in doubt.
 func TestFrameworksReplayAsTheyRun(t *testing.T) {
-	python := filepath.Join(outside.Virtualenv(t, "frameworks", frameworkPackages...), "bin", "python")
+	python := filepath.Join(externaldata.Virtualenv(t, "frameworks", frameworkPackages...), "bin", "python")
 	var all sync.WaitGroup // they mostly sleep, so they do not wait for the limit on parallel tests
 	for name, mayDoubt := range map[string]bool{"langgraph": true, "openai_agents": true, "pydantic_ai": false, "smolagents": false, "anthropic": false} {
 		all.Go(func() { t.Run(name, func(t *testing.T) { testFramework(t, python, name, mayDoubt) }) })

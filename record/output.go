@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -59,7 +59,7 @@ func (o Output) report(share float64) {
 
 // write writes a recording's trace, call log and expert ids as drafts, and publishes them once all are whole.
 func (o Output) write(j *journal.Journal, g *graph.Recording, format string, routes *expertWriter) (*Result, error) {
-	files, err := draft.New(o.Path)
+	files, err := atomicfile.New(o.Path)
 	if err != nil {
 		return nil, notWritten{err}
 	}
@@ -142,7 +142,7 @@ func (o Output) place(r *Result) string {
 	}
 	wouldLoseData := r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)
 	if wouldLoseData {
-		return draft.Beside(o.Path)
+		return atomicfile.Beside(o.Path)
 	}
 	return o.Path
 }

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -52,7 +52,7 @@ func (c *call) write() {
 	if e.Outcome == journal.Done {
 		c.r.survey.serverIsUp()
 		if accepted := c.reply.Accepted; accepted != nil && e.Output > 0 && e.Choices == 0 {
-			c.r.drafts.add(drafts.Count{Accepted: int64(*accepted), Outputs: int64(e.Output)})
+			c.r.drafts.add(draftreuse.Count{Accepted: int64(*accepted), Outputs: int64(e.Output)})
 		}
 		if d := c.reply.From; d != nil {
 			c.r.speaks.Store(d)

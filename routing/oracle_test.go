@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
@@ -57,7 +57,7 @@ type oracleCase struct {
 func oracleCases(t *testing.T) (cases []*oracleCase) {
 	t.Helper()
 	roots := []string{filepath.Join("..", "testdata", "oracle")}
-	if dir := outside.Folder(outside.OracleVariable); dir != "" {
+	if dir := externaldata.Folder(externaldata.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
 	for _, root := range roots {

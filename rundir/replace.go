@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -97,7 +97,7 @@ func places(dir string, n int) (beside, inside string) {
 	if base := filepath.Base(named); base == "." || base == ".." {
 		named, _ = filepath.Abs(named) // if this fails, so does the rename
 	}
-	return named + "." + draft.Unfinished(n), filepath.Join(dir, draft.Unfinished(n))
+	return named + "." + atomicfile.Unfinished(n), filepath.Join(dir, atomicfile.Unfinished(n))
 }
 
 func exists(path string) bool {

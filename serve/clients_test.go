@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/serve"
 )
@@ -31,7 +31,7 @@ var agentClients = []string{"anthropic==2.25.0", "openai==3.75.0", "openai-agent
 // tools returns the virtualenv of a load tool, installing it on first use.
 func tools(t *testing.T, name string, packages ...string) string {
 	t.Helper()
-	return outside.Virtualenv(t, name, packages...)
+	return externaldata.Virtualenv(t, name, packages...)
 }
 
 func command(t *testing.T, name string, args ...string) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -44,7 +44,7 @@ func checkFallback(t *testing.T, folder string, texts int) {
 func TestByteFallbackMatchesTheReference(t *testing.T) { checkFallback(t, "testdata/fallback", 60) }
 
 func TestByteFallbackMatchesHuggingFace(t *testing.T) {
-	python, folder := filepath.Join(outside.Virtualenv(t, "tokenizers", "tokenizers==0.23.3"), "bin", "python"), t.TempDir()
+	python, folder := filepath.Join(externaldata.Virtualenv(t, "tokenizers", "tokenizers==0.23.3"), "bin", "python"), t.TempDir()
 	if text, err := exec.Command(python, "testdata/fallback.py", folder, "5000").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"weak"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
-	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -23,8 +23,8 @@ type Input struct {
 	scope   uint64 // hash of the digest
 	first   int64  // offset of the first row after the header
 	cut     linefile.Cut
-	seal    *seal.Check // nil if the format has none; filled by validation
-	firstMs float64     // earliest task release, set by validation
+	seal    *checksum.Check // nil if the format has none; filled by validation
+	firstMs float64         // earliest task release, set by validation
 
 	// Several readers look at the head in turn. A weak pointer keeps a corpus from holding
 	// the heads of all its files.
@@ -42,7 +42,7 @@ type head struct {
 func OpenInput(path string) (*Input, error) {
 	f, err := linefile.Open(path)
 	if err != nil {
-		return nil, draft.NameUnfinished(path, err)
+		return nil, atomicfile.NameUnfinished(path, err)
 	}
 	return &Input{file: f}, nil
 }

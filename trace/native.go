@@ -3,7 +3,7 @@ package trace
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -65,7 +65,7 @@ func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
 	var s jsonrow.Scanner
 	s.Reset(first)
 	h, rows := readHeader(&s)
-	at.File.seal = &seal.Check{Rows: rows}
+	at.File.seal = &checksum.Check{Rows: rows}
 	if fault := s.Fault(); fault != nil {
 		return false, &Refusal{Faults: []*Fault{at.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
 	}

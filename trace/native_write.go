@@ -7,7 +7,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -20,7 +20,7 @@ type Writer struct {
 	close  func() error
 	abort  func() error
 	line   jsonrow.Line
-	seal   seal.Writer
+	seal   checksum.Writer
 	turns  map[string]int32  // calls of the task so far, by session
 	scopes map[string]uint64 // first source scope of block ids, by session ("" for the file)
 }

@@ -5,7 +5,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/reprise-sim/reprise/internal/files/seal"
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
 
@@ -42,9 +42,9 @@ type walk[R any] struct {
 	places []position
 	label  Label // label of the last row read
 	ahead  bool
-	slabs  [2]*Slab    // for this group and the next; identical unless recycling
-	text   int         // bytes of rows read
-	seal   *seal.Check // receives every line; nil except in validation
+	slabs  [2]*Slab        // for this group and the next; identical unless recycling
+	text   int             // bytes of rows read
+	seal   *checksum.Check // receives every line; nil except in validation
 }
 
 // newWalk starts at the first row of in. If recycle is set, a group is valid only until the next read.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
 
 // question is a row of the result. goal is the median error in percent that it may have.
@@ -94,7 +94,7 @@ func refusedFactor(settings []string, results ...string) (factor float64, found 
 	if err != nil {
 		return 0, false
 	}
-	correction, err := fitting.PrepareCorrection(base, results, measured.Pace{})
+	correction, err := fitting.PrepareCorrection(base, results, measurement.Pace{})
 	if err != nil {
 		return 0, false
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -130,9 +130,9 @@ type sweep struct{ loads, others []*load }
 // sweeps returns the sweep with the shortest prompts of each server that has three loads or more. A hash of their
 // names chooses among the servers of a publisher.
 func sweeps() (all []sweep) {
-	tables, benchmarks := outside.Folder(outside.MeasurementsVariable), outside.Folder(outside.BenchmarksVariable)
+	tables, benchmarks := externaldata.Folder(externaldata.MeasurementsVariable), externaldata.Folder(externaldata.BenchmarksVariable)
 	if tables == "" || benchmarks == "" {
-		log.Fatalf("want folders in %s and %s", outside.MeasurementsVariable, outside.BenchmarksVariable)
+		log.Fatalf("want folders in %s and %s", externaldata.MeasurementsVariable, externaldata.BenchmarksVariable)
 	}
 	loads := benchmarkLoads(filepath.Join(benchmarks, "bench-requests.csv.gz"))
 	paths := append(must(filepath.Glob(filepath.Join(tables, "*.csv"))), must(filepath.Glob(filepath.Join(tables, "more", "*.csv")))...)

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -50,7 +50,7 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	unused = f.unused(cmd, base, measured.Pace{})
+	unused = f.unused(cmd, base, measurement.Pace{})
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		within := func(section string) bool { return keys.Within(key, section) }
 		ofTraffic := slices.ContainsFunc([]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"}, within)

@@ -17,7 +17,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -205,7 +205,7 @@ func TestTheSampleLogQueuesBehindItsLimit(t *testing.T) {
 // The listed factors are against the latency model of version 0.7, with asynchronous scheduling on every server.
 func TestRealLogsGiveTheirSpeed(t *testing.T) {
 	slow.Skip(t)
-	dir := outside.ServerLogs(t)
+	dir := externaldata.ServerLogs(t)
 	for name, want := range gjson.Parse(textIn(t, dir+"/expected.json")).Map() {
 		if !want.Get("trial_factor").Exists() {
 			continue

@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/mingpus"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
-	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -77,7 +77,7 @@ func failureOf(err error, code int) study.Failure {
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		f.Shortage = shortageOf(short)
 		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
-			f.Shortage.Layout = smallest.Layout(fleet.base, fleet.longestRequest)
+			f.Shortage.Layout = mingpus.Layout(fleet.base, fleet.longestRequest)
 			f.Shortage.Starts = fleet.startingFits
 		}
 	}
@@ -119,7 +119,7 @@ func addRemedies(s *study.Sweep, lab *sweep.Lab, base *config.Base, grid sweep.G
 	}
 	d := s.Deployments[0]
 	gpus := d.TensorParallel * d.DataParallel * max(1, d.PipelineParallel)
-	if l := smallest.Layout(base, s.LongestRequest); l != nil && l.Layout != d.Layout && l.GPUs >= gpus {
+	if l := mingpus.Layout(base, s.LongestRequest); l != nil && l.Layout != d.Layout && l.GPUs >= gpus {
 		s.Layout = l
 	}
 }

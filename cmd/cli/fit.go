@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
+	"github.com/reprise-sim/reprise/internal/questions/fitting/livefit"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -119,7 +119,7 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 		return f.runTarget(cmd, args)
 	case f.whileBusy:
 		return usererr.Needs("--while-busy", "--target").Remedy("Add --target URL to measure a server, or remove --while-busy.")
-	case len(args) == 1 && len(f.logs) == 0 && target.IsFolder(args[0]):
+	case len(args) == 1 && len(f.logs) == 0 && livefit.IsFolder(args[0]):
 		return f.runKept(cmd, args[0])
 	case slices.ContainsFunc(args, isEngineLog):
 		return f.runEngineLog(cmd, args)
@@ -234,7 +234,7 @@ func (f *fitFlags) write(card *fit.Card) error {
 	if f.out == "" {
 		return nil
 	}
-	return draft.WriteJSON(f.out, card)
+	return atomicfile.WriteJSON(f.out, card)
 }
 
 // printCard prints a fitted model's formula, errors and domain.

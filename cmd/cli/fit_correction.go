@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -145,7 +145,7 @@ func mediansTable(o *fitting.Outcome) (table page.Table) {
 		}
 		table.Rows = append(table.Rows, page.Cells(row...))
 	}
-	byLoad := func(a, b *measured.Load) int { return a.Pace.Load().Compare(b.Pace.Load()) }
+	byLoad := func(a, b *measurement.Load) int { return a.Pace.Load().Compare(b.Pace.Load()) }
 	for _, l := range slices.SortedStableFunc(slices.Values(o.Loads), byLoad) {
 		p := points[slices.Index(o.Loads, l)]
 		if table.Rows != nil {
@@ -214,11 +214,11 @@ func loadNotes(o *fitting.Outcome) (notes []string) {
 	if effect := o.TextEffect(); effect != "" {
 		notes = append(notes, fmt.Sprintf("Later runs assume text (%s at these loads), unless they have --set latency.routing=random.", effect))
 	}
-	allRebuilt := len(o.Loads) > 1 && !slices.ContainsFunc(o.Loads, func(l *measured.Load) bool { return !l.Rebuilt })
+	allRebuilt := len(o.Loads) > 1 && !slices.ContainsFunc(o.Loads, func(l *measurement.Load) bool { return !l.Rebuilt })
 	if allRebuilt {
 		notes = append(notes, "The loads are rebuilt from the benchmarks' settings.")
 	}
-	if spreads := measured.InferredSpreads(o.Loads); spreads != nil {
+	if spreads := measurement.InferredSpreads(o.Loads); spreads != nil {
 		notes = append(notes, fmt.Sprintf("The measured times suggest that output lengths vary by about %.0f %%; --set trace.spread overrides that.", 100*spreads[len(spreads)/2]))
 	}
 	for i, l := range o.Loads {
@@ -245,7 +245,7 @@ func loadNotes(o *fitting.Outcome) (notes []string) {
 			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", l.Instances, name))
 		}
 		if p := &r.Points[i]; p.LeftOut > 0 {
-			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measured.Reasons(p.Reasons)))
+			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measurement.Reasons(p.Reasons)))
 		}
 	}
 	return notes

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -106,7 +106,7 @@ func (f *correctionFlags) onlyTyped(cmd *cobra.Command, base *config.Base, secti
 
 // describe returns the configuration of the measured servers, and the load that the flags state.
 // Without --config, simulations describe their own servers. paths is nil for the runs of --target.
-func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Base, pace measured.Pace, err error) {
+func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Base, pace measurement.Pace, err error) {
 	flags := cmd.Flags()
 	sources := config.Sources{Traceless: true, Set: f.correction.set}
 	onlyRuns := !slices.ContainsFunc(paths, func(path string) bool { return !isRun(path) })
@@ -163,11 +163,11 @@ var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults
 
 // unused names the keys that a correction does not read. Those of a configuration are expected there, and
 // those of a run were given to that run.
-func (f *fitFlags) unused(cmd *cobra.Command, base *config.Base, pace measured.Pace) (found metrics.Findings) {
+func (f *fitFlags) unused(cmd *cobra.Command, base *config.Base, pace measurement.Pace) (found metrics.Findings) {
 	const why = "a fit takes its load from the measurements and needs only the servers' settings"
 	var typed, configured []string
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
-		ofPace := pace != (measured.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
+		ofPace := pace != (measurement.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
 		ofLengths := key == "trace.spread" && base.Written().Trace.Input == nil
 		switch {
 		case ofPace, ofLengths, !slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):

@@ -13,10 +13,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
+	"github.com/reprise-sim/reprise/internal/questions/fitting/livefit"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/shell"
@@ -36,7 +36,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	key := strings.TrimSpace(os.Getenv(keyVariable))
-	o := target.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: tool(), Key: key, Begun: abort.arm}}
+	o := livefit.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: tool(), Key: key, Begun: abort.arm}}
 	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
 		return err
 	}
@@ -44,14 +44,14 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	server, err := target.Ask(ctx, f.target, &o.Live)
+	server, err := livefit.Ask(ctx, f.target, &o.Live)
 	if err != nil {
 		return fail(err)
 	}
 	if doubt := server.Unsimulated(); doubt != "" {
 		remark(cmd.ErrOrStderr(), doubt)
 	}
-	p, err := target.New(base, server, f.out+runsSuffix, pace.Concurrency)
+	p, err := livefit.New(base, server, f.out+runsSuffix, pace.Concurrency)
 	if err != nil {
 		return err
 	}
@@ -112,10 +112,10 @@ func (f *fitFlags) runKept(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	if pace != (measured.Pace{}) {
+	if pace != (measurement.Pace{}) {
 		return usererr.New("--rate and --concurrency cannot be used with %s, which states its own loads", dir).Remedy("Remove them.")
 	}
-	p, err := target.Open(base, dir)
+	p, err := livefit.Open(base, dir)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (f *fitFlags) runKept(cmd *cobra.Command, dir string) error {
 }
 
 // fitProbe fits a finished measurement, and prints its curve. base and pace are what the user gave.
-func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.Probe, base *config.Base, pace measured.Pace) error {
+func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *livefit.Probe, base *config.Base, pace measurement.Pace) error {
 	correction, err := p.Prepare()
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 }
 
 // curveTable sets the measured medians of each load beside the predicted ones.
-func curveTable(probe *target.Probe, o *fitting.Outcome) page.Table {
+func curveTable(probe *livefit.Probe, o *fitting.Outcome) page.Table {
 	t := page.Table{
 		Title: "Medians as measured, and as predicted before and after the fit:",
 		Head:  page.Cells("load", "clients", "TPOT", "before", "after", "TTFT", "before", "after"),

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/questions/mingpus"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -35,7 +35,7 @@ func (f *showFlags) withRemedies(err error) error {
 	}
 
 	message := usererr.Of(err)
-	for _, sentence := range smallest.Remedies(&deploy.Retry{Cause: err, Resolve: f.retry}) {
+	for _, sentence := range mingpus.Remedies(&deploy.Retry{Cause: err, Resolve: f.retry}) {
 		message = message.Remedy("%s", sentence)
 	}
 	return message.Named(nameOf)

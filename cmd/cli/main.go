@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/questions/mingpus"
 )
 
 // Main runs the command line of the process and exits. Routers that a program has registered by
@@ -41,7 +41,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 
 	cmd, err := root.ExecuteContextC(context.Background())
-	err = smallest.WithRemedies(err)
+	err = mingpus.WithRemedies(err)
 	err = explainValues(cmd, err)
 	err = explainMisplacedFile(cmd, err)
 	err = offerUpload(cmd, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -104,7 +104,7 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 				continue
 			}
 
-			lacksTimes := errors.Is(err, measured.ErrNoTimes) && strings.HasPrefix(err.Error(), path+":")
+			lacksTimes := errors.Is(err, measurement.ErrNoTimes) && strings.HasPrefix(err.Error(), path+":")
 			if lacksTimes && flag == "" && readsRuns(cmd) {
 				return simulateFirst(cmd, usererr.Of(err), "Or simulate it first", shell.Quote(path)+exampleHardware)
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
+	"github.com/reprise-sim/reprise/internal/questions/fitting/livefit"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
@@ -120,12 +120,12 @@ func (s unusualServer) probe(t *testing.T, dir string) {
 	network := livetest.NewNetwork()
 	defer network.Serve("server", pages)()
 
-	o := target.Options{Live: live.Options{Dial: network.Dial, Key: planted}, Say: func(string) {}}
-	server, err := target.Ask(ctx, "http://server", &o.Live)
+	o := livefit.Options{Live: live.Options{Dial: network.Dial, Key: planted}, Say: func(string) {}}
+	server, err := livefit.Ask(ctx, "http://server", &o.Live)
 	expect.NoError(t, err)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: gpu})
 	expect.NoError(t, err)
-	p, err := target.New(base, server, dir, 0)
+	p, err := livefit.New(base, server, dir, 0)
 	expect.NoError(t, err)
 	expect.NoError(t, p.Measure(ctx, o))
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -96,7 +96,7 @@ func (e *editedFile) claim(cmd *cobra.Command, traces []string) error {
 	if !cmd.Flags().Changed("out") { // no trials are kept
 		return nil
 	}
-	return draft.WriteFile(e.checksumPath(), e.checksum())
+	return atomicfile.WriteFile(e.checksumPath(), e.checksum())
 }
 
 // isWithin reports whether a path is a folder or lies below it. Neither need exist.
@@ -130,7 +130,7 @@ func (e *editedFile) write(a *recommend.Answer) error {
 		return usererr.New("--deployment-out %s was not written, because it has changed during the search", e.path).
 			Remedy("Make the listed changes by hand, or search again.")
 	}
-	set, err := draft.New(e.path)
+	set, err := atomicfile.New(e.path)
 	if err != nil {
 		return err
 	}
@@ -146,5 +146,5 @@ func (e *editedFile) write(a *recommend.Answer) error {
 		_ = os.Remove(e.checksumPath()) // it need not exist
 		return nil
 	}
-	return draft.WriteFile(e.checksumPath(), e.checksum())
+	return atomicfile.WriteFile(e.checksumPath(), e.checksum())
 }

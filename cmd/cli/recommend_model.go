@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/questions/mingpus"
 	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
@@ -39,14 +39,14 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 		return err
 	}
 	// A server's command gives its model only to a configuration with a GPU. Files may be pipes, and are not read again.
-	if f.keys.command != "" && len(args) == 0 && q.Base.Written().Latency.GPU == "" && !q.Frontier && !smallest.HasWork(q.Base) {
-		q.GPUs = smallest.CommonGPUs
+	if f.keys.command != "" && len(args) == 0 && q.Base.Written().Latency.GPU == "" && !q.Frontier && !mingpus.HasWork(q.Base) {
+		q.GPUs = mingpus.CommonGPUs
 		q.Base, err = f.base(cmd, args, onGPU(q.GPUs[0])...)
 		return err
 	}
 	for _, gpu := range q.GPUs {
 		if _, err := q.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: smallest.SizeOf(q.Base)}
+			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeOf(q.Base)}
 		}
 	}
 	return nil
@@ -73,11 +73,11 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	gpus := f.question.GPUs
 	switch configured := b.Written().Latency.GPU; {
 	case configured == "":
-		gpus = smallest.CommonGPUs
+		gpus = mingpus.CommonGPUs
 	case len(gpus) < 2:
 		gpus = []string{configured}
 	}
-	r, err := smallest.Find(ctx, b, gpus, f.owned)
+	r, err := mingpus.Find(ctx, b, gpus, f.owned)
 	if err != nil {
 		return err
 	}
@@ -86,10 +86,10 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	if out := cmd.OutOrStdout(); f.json {
 		err = printJSON(out, r)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(smallest.Lines(r, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
+		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(r, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
 		remarkOnFindings(cmd, slices.Concat(r.Findings.Of(metrics.Void), r.Findings.Of(metrics.Caution)))
 	}
-	if err == nil && !smallest.Fits(r) {
+	if err == nil && !mingpus.Fits(r) {
 		return &failure{regressed, usererr.New("the server does not start on these GPUs")}
 	}
 	return fail(err)

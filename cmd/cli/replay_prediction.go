@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -62,7 +62,7 @@ func (f *replayFlags) flagsForPart(servers, instances int) string {
 	fraction := float64(servers) / float64(instances)
 	partOf := func(count int) int { return int(math.Ceil(fraction * float64(count))) }
 	load := &f.config.Arrival
-	isGeneratedJob := f.config.Trace.Input != nil && assumed.IsJob(load)
+	isGeneratedJob := f.config.Trace.Input != nil && frommeans.IsJob(load)
 
 	flags := fmt.Sprint("--instances ", servers)
 	if !isGeneratedJob {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -37,7 +37,7 @@ func (f *outputFlags) replaceWithCompanions(cmd *cobra.Command, write func(path 
 		return write(f.out)
 	}
 
-	files, err := draft.New(f.out)
+	files, err := atomicfile.New(f.out)
 	if err != nil {
 		return err
 	}

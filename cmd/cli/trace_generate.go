@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/internal/traces/servegen"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -187,9 +187,9 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 	} else if !percent {
 		return nil, usererr.Invalid("--cached", f.cached, "a share such as 60% or 0.6")
 	}
-	traffic := assumed.Traffic{
+	traffic := frommeans.Traffic{
 		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share,
-		Spread: assumed.DefaultSpread, PauseS: assumed.DefaultPauseS,
+		Spread: frommeans.DefaultSpread, PauseS: frommeans.DefaultPauseS,
 	}
 	traffic.Images = spec.Images
 	traffic.ImageTokens = spec.Images * spec.TokensPerImage

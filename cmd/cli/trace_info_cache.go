@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -153,5 +153,5 @@ func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 		}
 		text = fmt.Appendf(text, "%d,%d,%s,%v\n", p.Blocks, tokens, size, p.HitRate)
 	}
-	return draft.WriteFile(f.curve, text)
+	return atomicfile.WriteFile(f.curve, text)
 }

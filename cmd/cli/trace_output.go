@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
@@ -71,7 +71,7 @@ func (f *outputFlags) write(ctx context.Context, cmd *cobra.Command, t trace.Tra
 		return f.save(ctx, cmd, t, ahead)
 	}
 	old := f.out
-	f.out = draft.Beside(old)
+	f.out = atomicfile.Beside(old)
 	return cmp.Or(f.save(ctx, cmd, t, ahead), notReplaced(old, f.out, "has no tasks"))
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -81,7 +81,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if f.profile != "" {
 		text, _ := json.Marshal(r.Shares()) // counts are finite
-		if err := draft.WriteFile(f.profile, append(text, '\n')); err != nil {
+		if err := atomicfile.WriteFile(f.profile, append(text, '\n')); err != nil {
 			return fail(err)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -41,7 +41,7 @@ func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
 			p.Arrival.Rate = &c.rate
 		}
 		if c.traffic == "assumed" {
-			p.Assumed = &assumed.Traffic{Input: 32, Output: 1}
+			p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 			o.Variation = Variation{}
 		}
 		expect.Same(t, c, isSaturated(simulated(t, p, calls, o).Summary), false)
@@ -92,7 +92,7 @@ func TestARateIsCheckedUnlessALimitEndsTheRun(t *testing.T) {
 // The last of 400 requests ends after 400 s, and the window of an endless rate after 300 s.
 func TestARunThatItsLimitEndsIsMeasuredToItsEnd(t *testing.T) {
 	p := onePerSecond(t)
-	p.Assumed = &assumed.Traffic{Input: 32, Output: 1}
+	p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 	p.Arrival.Rate = new(10.0)
 	p.Limits.Requests = new(400)
 	expect.Same(t, "measured", simulated(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)

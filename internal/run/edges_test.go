@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/kvrouter"
@@ -130,7 +130,7 @@ func TestAJobHoldsAllItsCallsInSlots(t *testing.T) {
 	plan.Arrival.Process = "burst"
 	plan.Limits.Requests = new(50)
 	expect.Near(t, "a log has no more", plan.LikelyBytes(calls, Variation{}), 10*2100)
-	plan.Assumed = &assumed.Traffic{}
+	plan.Assumed = &frommeans.Traffic{}
 	expect.Near(t, "assumed traffic fills the limit", plan.LikelyBytes(calls, Variation{}), 50*2100)
 	plan.Arrival.Process = ""
 	expect.Near(t, "but only in a job", plan.LikelyBytes(calls, Variation{}), 10*600)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -96,7 +96,7 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 	}{
 		{imageMs, 0, "latency.image_ms has no effect"}, {imageMs, 1, ""},
 		{size, 0, "The image size has no effect"}, {size, 1, ""},
-		{func(p *Plan) { p.Pools[0].ImageTokens, p.Assumed = 1, &assumed.Traffic{} }, 0, ""},
+		{func(p *Plan) { p.Pools[0].ImageTokens, p.Assumed = 1, &frommeans.Traffic{} }, 0, ""},
 		{transport, 1, "only SGLang has it"},
 		{func(p *Plan) { p.Pools[0].Latency.FeatureTransport, p.Pools[0].Engine.Backend = "cpu", "sglang" }, 1, ""},
 		{flags("--a", "--b"), 1, "does not model --a, --b"}, {flags("--a"), 0, ""}, {flags(), 1, ""},

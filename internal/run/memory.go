@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -79,7 +79,7 @@ func backlog(p *Plan, r *trace.Report) float64 {
 // LikelyBytes estimates the memory of a run whose fleet falls behind. In a batch job, every call waits.
 func (p *Plan) LikelyBytes(t trace.Trace, v Variation) float64 {
 	calls := float64(t.Report().Calls*max(1, v.Copies)) * *cmp.Or(p.Arrival.Scale, new(1.0))
-	isJob := assumed.IsJob(&p.Arrival)
+	isJob := frommeans.IsJob(&p.Arrival)
 	if limit := p.Limits.Requests; limit != nil && (float64(*limit) < calls || isJob && p.Assumed != nil) {
 		calls = float64(*limit)
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -34,7 +34,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
 	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
 	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
-	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < assumed.LeastClosedCalls(slots))
+	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < frommeans.LeastClosedCalls(slots))
 	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || endsEarly || len(p.Faults) > 0
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0, 0
@@ -68,8 +68,8 @@ func (p *Plan) applyPilot(turnS, rejected float64) {
 
 	// A rejected call takes no time, so a duration does not bound a loop of such calls.
 	const nearlyAll = 0.9
-	counted := workload.Limits{Requests: new(assumed.LeastClosedCalls(p.assumedSlots()))}
-	if rejected > nearlyAll && assumed.IsBenchmark(&p.Arrival, p.Window, counted) {
+	counted := workload.Limits{Requests: new(frommeans.LeastClosedCalls(p.assumedSlots()))}
+	if rejected > nearlyAll && frommeans.IsBenchmark(&p.Arrival, p.Window, counted) {
 		p.Limits.Requests = counted.Requests
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -23,7 +23,7 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 		"a given warm-up": {slots: new(20), given: metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(50.0)}}, warmUpS: 50, windowS: 1500},
 	} {
 		p := onePerSecond(t)
-		p.Assumed = &assumed.Traffic{Input: 32, Output: 2, PauseS: 1}
+		p.Assumed = &frommeans.Traffic{Input: 32, Output: 2, PauseS: 1}
 		p.Arrival.Mode = workload.ModeConcurrency
 		p.Arrival.Concurrency = c.slots
 		p.Arrival.Users = c.users
@@ -39,7 +39,7 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 func TestAClosedLoopOfRejectedCallsEndsByTheirNumber(t *testing.T) {
 	for _, spread := range []float64{0, 0.5} { // none fits, or a few do
 		p := Of(plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 320 / p.Engine.BlockSize }))
-		p.Assumed = &assumed.Traffic{Input: 1000, Output: 2, Spread: spread}
+		p.Assumed = &frommeans.Traffic{Input: 1000, Output: 2, Spread: spread}
 		p.Arrival.Mode = workload.ModeConcurrency
 		p.Arrival.Concurrency = new(5)
 		s := simulated(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/internal/run/policy"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -58,8 +58,8 @@ type Options struct {
 	// Task, if set, sees each task that is held against the bounds for tasks.
 	Task func(startMs float64, good bool)
 
-	Variation Variation      // how the traffic is changed
-	Draws     *assumed.Draws // shares assumed traffic with other runs; it may be nil
+	Variation Variation        // how the traffic is changed
+	Draws     *frommeans.Draws // shares assumed traffic with other runs; it may be nil
 
 	alone    workload.Option        // set in the run that measures each task alone
 	history  func(*trace.Node) bool // see [Simulation.measureHistories]

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/token"
@@ -102,7 +102,7 @@ func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 
 func TestAssumedTrafficReplacesTheTrace(t *testing.T) {
 	plan := Of(plain(t, 1))
-	plan.Assumed = &assumed.Traffic{Input: 64, Output: 4}
+	plan.Assumed = &frommeans.Traffic{Input: 64, Output: 4}
 	plan.Arrival.Rate = new(1.0)
 	plan.Limits.Requests = new(30)
 	s := simulated(t, plan, logOf(call(0, 0, 1, 1)), Options{}).Summary

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -16,7 +16,7 @@ func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
 		want         bool
 	}{{10, 1499, false}, {10, 1500, true}, {200, 1599, false}, {200, 1600, true}} {
 		p := onePerSecond(t)
-		p.Assumed = &assumed.Traffic{Input: 32, Output: 2, PauseS: 1}
+		p.Assumed = &frommeans.Traffic{Input: 32, Output: 2, PauseS: 1}
 		p.Arrival.Mode = workload.ModeConcurrency
 		p.Arrival.Users = &c.users
 		p.Limits.Requests = &c.limit

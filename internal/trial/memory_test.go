@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -30,7 +30,7 @@ func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
 	r.memory.Bytes = 512 << 20
 	s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: 1e5}}}
 	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.weigh(s), 4)
-	traffic := assumed.Traffic{Input: 100, Output: 10, Draws: r.draws}
+	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.draws}
 	_, err := traffic.Load(&workload.Settings{Users: new(2)}, &metrics.Window{}, 1, false)
 	expect.NoError(t, err)
 	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.weigh(s), 2)

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -36,8 +36,8 @@ type Runner struct {
 	ranks  *semaphore.Weighted // limits both the running trials and their memory
 	store  *Store
 	memory memory.Limit
-	draws  *assumed.Draws // the assumed traffic that the trials share
-	ahead  *lookahead     // nil outside [Runner.LookAhead]
+	draws  *frommeans.Draws // the assumed traffic that the trials share
+	ahead  *lookahead       // nil outside [Runner.LookAhead]
 
 	calls atomic.Int64 // see [Runner.Calls]
 
@@ -59,7 +59,7 @@ func NewRunner(jobs int, store *Store) *Runner {
 	limit := memory.Available()
 	return &Runner{
 		jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: limit,
-		draws: &assumed.Draws{MostBytes: drawsShare * limit.Bytes},
+		draws: &frommeans.Draws{MostBytes: drawsShare * limit.Bytes},
 		known: map[string]func() (*study.Trial, error){},
 	}
 }
@@ -226,7 +226,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 		}
 	}
 	if s.Today {
-		scorer.log, err = measured.NewSample(s.Trace, s.Plan.SLA)
+		scorer.log, err = measurement.NewSample(s.Trace, s.Plan.SLA)
 		if err != nil {
 			return nil, err
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -57,7 +57,7 @@ type Scorer struct {
 	calls  []call
 	tasks  []call // those with a bound, by their start; kept only for a target with windows
 
-	log *measured.Sample // nil unless the run is set beside the measured times of its trace
+	log *measurement.Sample // nil unless the run is set beside the measured times of its trace
 }
 
 // NewScorer returns the scorer of a run with an SLA, which may be nil.

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -67,7 +67,7 @@ func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
 		func(p *run.Plan) { p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, new(1) },
 		func(p *run.Plan) { p.Window.WarmUp = &metrics.WarmUp{} },
 	} {
-		plan := &run.Plan{Assumed: &assumed.Traffic{}, SLA: &metrics.SLA{E2EMs: new(500.0), Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}}}}
+		plan := &run.Plan{Assumed: &frommeans.Traffic{}, SLA: &metrics.SLA{E2EMs: new(500.0), Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}}}}
 		plan.Arrival.Rate = new(1.0)
 		change(plan)
 		b := newBudget(&Spec{Abort: true, Plan: plan}, nil)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -109,5 +109,5 @@ func (s *Store) Put(t *study.Trial, program bool) error {
 		return err
 	}
 	s.own.Store(t.Digest, true)
-	return draft.WriteFile(s.path(t.Digest), append(text, '\n'))
+	return atomicfile.WriteFile(s.path(t.Digest), append(text, '\n'))
 }

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
 func TestConfigsMatchTheCatalogue(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(outside.Data(t, "latency/arch/testdata/configs"), "*.json"))
+	paths, err := filepath.Glob(filepath.Join(externaldata.Data(t, "latency/arch/testdata/configs"), "*.json"))
 	if err != nil || len(paths) < 14 {
 		t.Fatal(paths, err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
@@ -123,7 +123,7 @@ func TestMemoryFollowsTheSettings(t *testing.T) {
 // Every config.json that parses can also be deployed and priced.
 func TestConfigurationsArePriced(t *testing.T) {
 	t.Run("invented", func(t *testing.T) { priceConfigurations(t, "../arch/testdata/invented") })
-	t.Run("published", func(t *testing.T) { priceConfigurations(t, outside.Data(t, "latency/arch/testdata/configs")) })
+	t.Run("published", func(t *testing.T) { priceConfigurations(t, externaldata.Data(t, "latency/arch/testdata/configs")) })
 }
 
 func priceConfigurations(t *testing.T, dir string) {

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Files with fewer lines and bytes than these may be equal by chance, as two that hold only a header are.
@@ -41,7 +41,7 @@ func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, 
 			kept = append(kept, in)
 			continue
 		}
-		key := start{maphash.Bytes(seed, head), fmt.Sprint(reading.PartitionsOf(in.Path()))}
+		key := start{maphash.Bytes(seed, head), fmt.Sprint(readerkit.PartitionsOf(in.Path()))}
 		isOriginal := func(other *trace.Input) bool { return !slices.Contains(paths, in.Path()) && sameText(other, in) }
 		if i := slices.IndexFunc(earlier[key], isOriginal); i >= 0 {
 			example = fmt.Sprintf("%s repeats %s", in.Name(), earlier[key][i].Name())

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 var traceName = regexp.MustCompile(`(?i)^[^.].*\.(jsonl?|ndjson|traj|csv|tsv|parquet)(\.gz|\.zst)?$`)
@@ -97,13 +97,13 @@ func noteFolders(t trace.Trace, skipped []string) {
 	}
 	models := map[string]bool{}
 	for _, f := range r.Files {
-		for _, p := range reading.PartitionsOf(f.Path) {
-			if reading.LookOf(p.Name) == reading.LikeModel {
+		for _, p := range readerkit.PartitionsOf(f.Path) {
+			if readerkit.LookOf(p.Name) == readerkit.LikeModel {
 				models[p.Name+"="+p.Value] = true
 			}
 		}
 	}
 	if len(r.Files) > 1 && len(models) > 1 {
-		r.Notes = append(r.Notes, reading.SeveralModels+reading.Brief(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
+		r.Notes = append(r.Notes, readerkit.SeveralModels+readerkit.Brief(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 func init() {
@@ -24,7 +24,7 @@ func init() {
 
 // openNative rejects options that the file's header already defines.
 func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	if err := reading.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
+	if err := readerkit.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
 		return nil, err
 	}
 	t, err := trace.OpenNative(inputs)
@@ -42,13 +42,13 @@ var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|d
 
 // unreadInNative returns the doubts about fields that another program added to the first rows.
 func unreadInNative(inputs []*trace.Input) []trace.Note {
-	unread := reading.Unread{Known: nativeFields, Sampled: true}
+	unread := readerkit.Unread{Known: nativeFields, Sampled: true}
 	rows := 0
 	for _, in := range inputs {
 		head, _ := in.Head() // validation has reported any error
 		for row := range trace.HeadRows(head) {
-			if !reading.InSample(rows) {
-				return unread.Notes(trace.Native, reading.SplitByModel)
+			if !readerkit.InSample(rows) {
+				return unread.Notes(trace.Native, readerkit.SplitByModel)
 			}
 			rows++
 			for key, value := range gjson.ParseBytes(row).ForEach {
@@ -56,5 +56,5 @@ func unreadInNative(inputs []*trace.Input) []trace.Note {
 			}
 		}
 	}
-	return unread.Notes(trace.Native, reading.SplitByModel)
+	return unread.Notes(trace.Native, readerkit.SplitByModel)
 }

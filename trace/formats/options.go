@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
@@ -33,8 +33,8 @@ func chosen(word string) string {
 }
 
 // forReader returns the options with Auto replaced by "".
-func (o Options) forReader() reading.Options {
-	return reading.Options{BlockSize: o.BlockSize, IDs: chosen(o.IDs), IDsCover: chosen(o.IDsCover), Prompts: chosen(o.Prompts),
+func (o Options) forReader() readerkit.Options {
+	return readerkit.Options{BlockSize: o.BlockSize, IDs: chosen(o.IDs), IDsCover: chosen(o.IDsCover), Prompts: chosen(o.Prompts),
 		Sessions: o.Sessions, OutputTokens: o.OutputTokens, Plain: o.Rows == RowsPlain}
 }
 
@@ -77,9 +77,9 @@ func (takes option) check(format string, o Options) error {
 	return p.Err()
 }
 
-// registerReader registers a format built on package reading. By default, the format is detected by
+// registerReader registers a format built on package readerkit. By default, the format is detected by
 // the fields in Needs.
-func registerReader(f Format, open func([]*trace.Input, reading.Options) (trace.Trace, error)) {
+func registerReader(f Format, open func([]*trace.Input, readerkit.Options) (trace.Trace, error)) {
 	registerOpener(f, func(inputs []*trace.Input, o Options) (trace.Trace, error) { return open(inputs, o.forReader()) })
 }
 

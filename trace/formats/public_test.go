@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -17,7 +17,7 @@ import (
 // Package conformance checks the figures of these traces.
 func TestSampleTracesSurviveEveryWriter(t *testing.T) {
 	t.Run("own", func(t *testing.T) { writeSamples(t, "testdata/public") })
-	t.Run("published", func(t *testing.T) { writeSamples(t, outside.Data(t, "trace/formats/testdata/public")) })
+	t.Run("published", func(t *testing.T) { writeSamples(t, externaldata.Data(t, "trace/formats/testdata/public")) })
 }
 
 func writeSamples(t *testing.T, dir string) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 	"github.com/reprise-sim/reprise/trace/internal/readers/agentic"
 	"github.com/reprise-sim/reprise/trace/internal/readers/appliedcompute"
 	"github.com/reprise-sim/reprise/trace/internal/readers/bailian"
@@ -11,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readers/dynamo"
 	"github.com/reprise-sim/reprise/trace/internal/readers/llmservingsim"
 	"github.com/reprise-sim/reprise/trace/internal/readers/weka"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
 	"github.com/reprise-sim/reprise/trace/mooncake"
 )
 
@@ -27,7 +27,7 @@ func init() {
 			if mode == "" {
 				return s.has("group_id", "session_id", "hash_ids") && delta.Synthesized(s.head)
 			}
-			return s.has("input_length|input_tokens|hash_ids") && mode != "history" && mode != reading.WholeTurns
+			return s.has("input_length|input_tokens|hash_ids") && mode != "history" && mode != readerkit.WholeTurns
 		},
 	}, delta.Open)
 	registerReader(Format{

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // signs holds the field names at the start of a JSON file. One pass collects them for all formats. It
@@ -76,9 +76,9 @@ func (s *signs) scan(row []byte) {
 				fields = s.top
 			}
 			value, isKey := bytes.CutPrefix(bytes.TrimSpace(row), []byte(":"))
-			// A field keeps its first value that is not null, except that any later one replaces reading.WholeTurns.
+			// A field keeps its first value that is not null, except that any later one replaces readerkit.WholeTurns.
 			earlier, seen := fields[string(key)]
-			isOpen := !seen || earlier == reading.WholeTurns
+			isOpen := !seen || earlier == readerkit.WholeTurns
 			if isKey && isOpen && !bytes.HasPrefix(bytes.TrimSpace(value), []byte("null")) {
 				text, _ := cutText(bytes.TrimSpace(value))
 				fields[string(key)] = string(text)

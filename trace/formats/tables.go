@@ -7,10 +7,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 	"github.com/reprise-sim/reprise/trace/internal/readers/burstgpt"
 	"github.com/reprise-sim/reprise/trace/internal/readers/tracelab"
 	"github.com/reprise-sim/reprise/trace/internal/readers/tracev2"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
 	"github.com/reprise-sim/reprise/trace/mooncake"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
@@ -23,7 +23,7 @@ func init() {
 		About: "Azure's LLM inference traces of 2023 and 2024",
 		Looks: "the columns TIMESTAMP, ContextTokens and GeneratedTokens",
 		Sniff: func(head []byte) bool {
-			return reading.HasColumns(head, "TIMESTAMP", "ContextTokens", "GeneratedTokens")
+			return readerkit.HasColumns(head, "TIMESTAMP", "ContextTokens", "GeneratedTokens")
 		},
 	}, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return sheetAs("azure", "first row", inputs, o)
@@ -57,7 +57,7 @@ func init() {
 		About: "ServeGen's client statistics, from which trace generate --servegen draws a trace",
 		Looks: "rows of window, rate, CV, Gamma or Weibull, and two parameters",
 		Sniff: regexp.MustCompile(`^([\d.eE+-]+,){3}(Gamma|Weibull|)(,[\d.eE+-]+){2}(\s|$)`).Match,
-	}, func(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
+	}, func(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 		name := inputs[0].Name()
 		return nil, usererr.New("the file holds ServeGen client statistics, and cannot be read as a trace").At(name).
 			Remedy("Draw a trace from them: reprise trace generate --servegen %s -o trace.jsonl", name)

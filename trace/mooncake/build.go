@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // counts collects statistics for the report's notes.
@@ -44,7 +44,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	r.sort(rows)
 	first := &rows[r.order[0]]
 	if first.delayMs > 0 {
-		return reading.DelayOnFirstTurn(first.at, first.delayMs)
+		return readerkit.DelayOnFirstTurn(first.at, first.delayMs)
 	}
 	t.ID, t.ReleaseMs = first.session, first.timeMs
 	if flatTask.MatchString(t.ID) {
@@ -234,7 +234,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		h.Reading.Origin = "1970"
 		if small.at.File != nil {
 			unixTimes := fmt.Sprintf("Unix time in milliseconds as at %v", unix.at)
-			return reading.MixedClocks(small.at, "timestamp", number(small.timeMs), unixTimes)
+			return readerkit.MixedClocks(small.at, "timestamp", number(small.timeMs), unixTimes)
 		}
 	}
 	if f.asked.TimeUnit == "" {
@@ -248,14 +248,14 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		text := fmt.Sprintf("%d of %d later turns share no prefix with the previous turn: %s", d.unrelated, c.pauses, readAdded)
 		report.AddNote(trace.Note{Text: text, Advice: readAdded})
 	}
-	pick := reading.PickModel // which reads the rows as a request log
+	pick := readerkit.PickModel // which reads the rows as a request log
 	if c.withIDs > 0 || c.pauses > 0 {
-		pick = reading.SplitByModel
+		pick = readerkit.SplitByModel
 	}
 	for _, doubt := range r.unread.Notes(Name, pick) {
 		report.AddNote(doubt)
 	}
-	reading.NoteNotRead(report, r.unread.Names())
+	readerkit.NoteNotRead(report, r.unread.Names())
 	if c.inferred > 0 {
 		note("%d of %d think times come from start times and include the service time of the turn before", c.inferred, c.pauses)
 	}
@@ -269,7 +269,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 // questionUnit adds a note if the timestamps may be seconds. Other tools write these field names
 // with seconds, such as guidellm in its replay traces, and then mostly without block ids.
 func questionUnit(r *trace.Report, withIDs bool) {
-	perSecond := float64(reading.TooFast)
+	perSecond := float64(readerkit.TooFast)
 	if !withIDs {
 		perSecond = 100
 	}
@@ -281,7 +281,7 @@ func questionUnit(r *trace.Report, withIDs bool) {
 	case trace.IsUnixMs(1000 * r.FirstMs):
 		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s", spanMs, readSeconds)
 		r.AddNote(trace.Note{Text: text, Advice: readSeconds, OnArrivals: true})
-	case reading.Crowded(r, perSecond):
+	case readerkit.Crowded(r, perSecond):
 		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s", r.Tasks-r.Untimed, spanMs, stateUnit)
 		r.AddNote(trace.Note{Text: text, Advice: stateUnit, OnArrivals: true})
 	}

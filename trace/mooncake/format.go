@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Name is the format's name.
@@ -87,7 +87,7 @@ func (f *format) peek(in *trace.Input, declared *mooncaketable.Declared) error {
 
 // checkUnused returns a setting error for each block id option, for a trace without ids.
 func (o *Options) checkUnused() error {
-	return reading.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
+	return readerkit.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
 }
 
 func auto(word string) bool { return word == "" || word == "auto" }

@@ -15,7 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 	"github.com/reprise-sim/reprise/trace/mooncake"
@@ -39,8 +39,8 @@ func load(t testing.TB, paths ...string) trace.Trace {
 func TestRowsAreReadExactly(t *testing.T) {
 	t.Run("sample", func(t *testing.T) { checkRows(t, "../../examples/mooncake.jsonl.gz") })
 	t.Run("published", func(t *testing.T) {
-		checkRows(t, outside.Data(t, "trace/mooncake/testdata/conversation_head.jsonl.gz"))
-		checkRows(t, outside.Data(t, "trace/mooncake/testdata/synthetic_head.jsonl.gz"))
+		checkRows(t, externaldata.Data(t, "trace/mooncake/testdata/conversation_head.jsonl.gz"))
+		checkRows(t, externaldata.Data(t, "trace/mooncake/testdata/synthetic_head.jsonl.gz"))
 	})
 }
 
@@ -81,7 +81,7 @@ func checkRows(t *testing.T, path string) {
 
 // traces locates a full public trace, or skips the test.
 func traces(t *testing.T, name string) string {
-	dir := outside.Folder(outside.TracesVariable)
+	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" {
 		t.Skipf("%s: REPRISE_TRACES does not say where it is", name)
 	}

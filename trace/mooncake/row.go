@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // row is one parsed request.
@@ -203,9 +203,9 @@ func (r *reader) skipUnknown(name string, w *row) {
 	s := &r.scan
 	switch value := s.Raw(); name {
 	case "chat_id", "parent_chat_id":
-		s.Refuse("", jsonrow.Excerpt(value), "no such field", reading.OfOtherFormat("bailian"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("bailian"))
 	case "wait_for", "dependencies":
-		s.Refuse("", jsonrow.Excerpt(value), "no such field", reading.OfOtherFormat("agentic-mooncake"))
+		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("agentic-mooncake"))
 	case "context_mode", "message_mode":
 		w.whole = true
 		if !bytes.HasPrefix(value, []byte(`"message_array`)) && string(value) != `"history"` {
@@ -297,7 +297,7 @@ type reader struct {
 	order  []int
 	times  []float64
 	counts counts
-	unread reading.Unread
+	unread readerkit.Unread
 	deltas deltaEvidence
 	sizes  sizeSearch
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/flat"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // tokenBlockSize is the block size for traces that have none: vLLM's default.
@@ -71,7 +71,7 @@ func (w *Writer) Write(t *trace.Task) error {
 		w.rows++
 		w.row(u)
 		if declare { // AIPerf requires the mode on every row of a session
-			w.line.Text("context_mode", reading.WholeTurns)
+			w.line.Text("context_mode", readerkit.WholeTurns)
 		}
 		if err := w.flat.Put(&w.line, u.Node); err != nil {
 			return err

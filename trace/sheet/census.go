@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // isChosen leaves out the rows and the runs of other models than the one that the user named.
@@ -47,7 +47,7 @@ func (f *format) isFirst(w *row) error {
 // census counts what the optional columns say of the requests, during validation.
 type census struct {
 	identities, sessions []uint64 // a hash for each row that has one
-	models               reading.Models
+	models               readerkit.Models
 	evidence             map[string]*usage.Evidence // by model
 	traces               []uint64                   // the first different ones, up to manyTraces
 	overlaps             overlaps
@@ -73,7 +73,7 @@ type census struct {
 const manyTraces = 3
 
 func newCensus() census {
-	return census{exports: exports{}, models: reading.Models{}, evidence: map[string]*usage.Evidence{},
+	return census{exports: exports{}, models: readerkit.Models{}, evidence: map[string]*usage.Evidence{},
 		ticks: fileTicks{}, firstHits: firstHits{ofSessions: map[uint64]firstHit{}, alone: map[int32]int{}}, awaited: newLenders(),
 		overlaps: overlaps{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
 }
@@ -197,7 +197,7 @@ func failedNote(rows int) string {
 func (c *census) describe(report *trace.Report) {
 	switch {
 	case len(c.models) > 1:
-		addNote(report, nil, reading.SeveralModels+c.models.String()+"; "+reading.PickModel)
+		addNote(report, nil, readerkit.SeveralModels+c.models.String()+"; "+readerkit.PickModel)
 	case len(c.models) == 1:
 		addNote(report, &report.Minor, fmt.Sprintf("model: %v", c.models))
 	}

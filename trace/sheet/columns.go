@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // origin says where a column's cells come from. Of two columns for one thing, the earlier origin wins.
@@ -75,7 +75,7 @@ type columns struct {
 var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
 // findColumns reads the columns at the start of a file. It returns nil if there are none.
-func findColumns(head []byte, o *Options, partitions []reading.Partition) *columns {
+func findColumns(head []byte, o *Options, partitions []readerkit.Partition) *columns {
 	c := &columns{options: o, exporter: general, guessed: seconds, objects: map[int]bool{}, borneOut: map[int]bool{}}
 	if isJSON(head) {
 		c.Header = jsonSyntax
@@ -111,7 +111,7 @@ func findHeader(head []byte, o *Options) *table.Header {
 }
 
 // withDate adds the column date to a path that has the day under dt, or in three folders.
-func withDate(partitions []reading.Partition) []reading.Partition {
+func withDate(partitions []readerkit.Partition) []readerkit.Partition {
 	values := map[string]string{}
 	for _, p := range partitions {
 		values[table.Key(p.Name)] = p.Value
@@ -123,7 +123,7 @@ func withDate(partitions []reading.Partition) []reading.Partition {
 	if day == "" || values["date"] != "" {
 		return partitions
 	}
-	return append(partitions, reading.Partition{Name: "date", Value: day})
+	return append(partitions, readerkit.Partition{Name: "date", Value: day})
 }
 
 func (c *columns) addColumn(name string, from origin) int {
@@ -300,7 +300,7 @@ func (c *columns) join(separator string) string {
 			names = append(names, name)
 		}
 	}
-	return reading.Brief(table.Shown(names), separator)
+	return readerkit.Brief(table.Shown(names), separator)
 }
 
 // describe names the columns in a sentence.
@@ -327,7 +327,7 @@ func Sniff(head []byte) bool {
 // check refuses a header that lacks token counts or is ambiguous.
 func (c *columns) check(at trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 && !c.options.besideBlockIDs {
-		return at.Fault("hash_ids", "block ids", "no such column").Worded(reading.OfOtherFormat("mooncake"))
+		return at.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
 	}
 	for r := range roles {
 		switch fits := c.fits[r]; {

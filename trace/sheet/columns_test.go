@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 )
 
@@ -118,10 +118,10 @@ func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 	for folders, want := range map[string]string{
 		"dt=2026-03-01": "2026-03-01", "year=2026 month=3 day=1": "2026-03-01", "year=2026 month=3": "3", "month=3 day=1": "1", "year=2026 day=1": "1", "dt=a date=b": "b",
 	} {
-		var partitions []reading.Partition
+		var partitions []readerkit.Partition
 		for _, folder := range strings.Fields(folders) {
 			name, value, _ := strings.Cut(folder, "=")
-			partitions = append(partitions, reading.Partition{Name: name, Value: value})
+			partitions = append(partitions, readerkit.Partition{Name: name, Value: value})
 		}
 		all := withDate(partitions)
 		expect.Same(t, folders, all[len(all)-1].Value, want)

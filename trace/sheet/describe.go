@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Describe reports how the files were read, and corrects the assumptions of [format.open].
@@ -50,7 +50,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 			notRead = append(notRead, slices.DeleteFunc(f.files[in].notRead(), func(name string) bool { return slices.Contains(notRead, name) })...)
 		}
 	}
-	reading.NoteNotRead(report, notRead)
+	readerkit.NoteNotRead(report, notRead)
 	f.learn(&r.census)
 	if f.namesakes > 0 {
 		report.NoteOnRows(f.namesakes, "another file has the id and the counts of "+human.Plural(f.namesakes, "row")+" at another time, and both count (exports that overlap need the same clock and time zone)")
@@ -116,7 +116,7 @@ func (f *file) noteGuesses(r *trace.Report, chosen bool) {
 	if f.clock.unit != nil && !chosen && r.LastMs > r.FirstMs {
 		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))
 		switch {
-		case f.stated != nil && reading.Crowded(r, reading.TooFast):
+		case f.stated != nil && readerkit.Crowded(r, readerkit.TooFast):
 			text := fmt.Sprintf("%s is %s for %d requests %s", f.name(arrival), spans, r.Tasks, correctUnit)
 			r.AddNote(trace.Note{Text: text, Advice: correctUnit, OnArrivals: true})
 		case f.stated != nil:
@@ -139,7 +139,7 @@ func plausibleSeconds(r *trace.Report) bool {
 	if math.Mod(r.LastMs, 1000) != 0 {
 		mostMs = 10e3
 	}
-	return gapMs <= mostMs && !reading.Crowded(r, reading.TooFast)
+	return gapMs <= mostMs && !readerkit.Crowded(r, readerkit.TooFast)
 }
 
 func (f *format) reading() trace.Reading {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Columns names the column or the nested field, such as usage.in, of each thing that a log says.
@@ -168,7 +168,7 @@ func (f *file) unknownColumn(field, name string) *setting.Error {
 
 // unitOfName returns the unit that ends the name of a column, as in elapsed_ms, or nil.
 func unitOfName(name string) *unit {
-	if words := reading.Words(name); len(words) > 1 {
+	if words := readerkit.Words(name); len(words) > 1 {
 		return unitNamed(words[len(words)-1])
 	}
 	return nil
@@ -213,7 +213,7 @@ var plainWord = regexp.MustCompile(`^[\w.-]+$`)
 // flagFor returns the flag that names a column, as it is typed.
 func flagFor(word, name string) string {
 	if !plainWord.MatchString(name) {
-		name = "'" + strings.ReplaceAll(reading.Brief([]string{name}, ""), "'", `'\''`) + "'"
+		name = "'" + strings.ReplaceAll(readerkit.Brief([]string{name}, ""), "'", `'\''`) + "'"
 	}
 	return "--column " + word + "=" + name
 }
@@ -222,7 +222,7 @@ func flagFor(word, name string) string {
 func (c *columns) guess(r role, values []string) int {
 	best, most := -1, 0
 	for i, name := range c.Names {
-		words := strings.Join(reading.Words(name), " ")
+		words := strings.Join(readerkit.Words(name), " ")
 		_, whole := c.Whole(values[i], i)
 		_, isNumber := c.syntax(i).Number(values[i])
 		_, isDate := table.Date(values[i], table.DayFirst)

@@ -4,7 +4,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Sources from which shared prefixes are rebuilt.
@@ -41,7 +41,7 @@ func (o *Options) guesses() bool { return !o.Plain && !o.Logged && !o.besideBloc
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.
 func Idle(blockSize int, ids, cover string) error {
-	return reading.RefuseBlockOptions(blockSize, ids, cover, "a table has no block ids")
+	return readerkit.RefuseBlockOptions(blockSize, ids, cover, "a table has no block ids")
 }
 
 // check returns a setting error for each option that a file gives nothing to act on.

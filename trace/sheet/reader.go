@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // row is a request.
@@ -233,7 +233,7 @@ func (r *reader) time(f *file, w *row) error {
 		w.date = t.Sub(r.format.firstDate)
 		ms, k = float64(w.date-r.format.origin)/1e6, clock{date: true}
 		if f.clock.date && w.date.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
-			return reading.MixedClocks(w.at, f.name(arrival), quote(text), "a date within ten years of "+f.first)
+			return readerkit.MixedClocks(w.at, f.name(arrival), quote(text), "a date within ten years of "+f.first)
 		}
 	}
 	if f.first == "" { // no clock: the rows above are bad too
@@ -241,7 +241,7 @@ func (r *reader) time(f *file, w *row) error {
 		return w.at.Fault(f.name(arrival), quote(text), "a valid time in the first MiB of the file").Worded(message)
 	}
 	if k != f.clock {
-		return reading.MixedClocks(w.at, f.name(arrival), quote(text), fmt.Sprintf("%v like %s", f.clock, f.first))
+		return readerkit.MixedClocks(w.at, f.name(arrival), quote(text), fmt.Sprintf("%v like %s", f.clock, f.first))
 	}
 	w.timeMs = ms
 	return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // The names of the format, for tables and for JSON rows.
@@ -91,7 +91,7 @@ type format struct {
 	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
 	copies      map[trace.Place]bool   // the rows that another file has too; nil until they are known
 	namesakes   int                    // rows with the id and the counts of a row in another file, at another time
-	otherModels reading.Models
+	otherModels readerkit.Models
 	spans       spans
 	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
 	lowTotals   map[string]bool // the models whose totals lack some parts of the usage
@@ -120,7 +120,7 @@ func (f *format) add(in *trace.Input) error {
 	if err != nil || len(head) == 0 {
 		return err
 	}
-	c := findColumns(head, &f.options, reading.PartitionsOf(in.Path()))
+	c := findColumns(head, &f.options, readerkit.PartitionsOf(in.Path()))
 	if c == nil {
 		const header = "a header like timestamp,input_tokens,output_tokens"
 		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
@@ -168,7 +168,7 @@ func (f *format) add(in *trace.Input) error {
 		return one.timeFault("a unit", message)
 	case other.unix != one.clock.unix:
 		otherTimes := fmt.Sprintf("%v as in %s", other, f.timed.header.File.Name())
-		return reading.MixedClocks(one.header, one.name(arrival), strconv.Quote(one.first), otherTimes)
+		return readerkit.MixedClocks(one.header, one.name(arrival), strconv.Quote(one.first), otherTimes)
 	case other.date != one.clock.date:
 		f.mixed = true
 		if one.clock.date {
@@ -191,7 +191,7 @@ func (f format) open(order table.DateOrder) (trace.Trace, error) {
 	for {
 		f.reread = false
 		f.begun = false
-		f.otherModels = reading.Models{}
+		f.otherModels = readerkit.Models{}
 		f.filling = filling{}
 		f.failures = nil
 		t, err := trace.OpenRows(f.inputs, &f)

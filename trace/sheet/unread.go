@@ -10,19 +10,19 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // suspicion is an unread column whose name suggests that it would change a result.
 type suspicion struct {
 	column int
-	look   reading.Look
+	look   readerkit.Look
 }
 
 // answers holds the meaning that a column of each look would have.
-var answers = map[reading.Look]meaning{
-	reading.LikeCached: cacheRead, reading.LikeReasoning: reasoning,
-	reading.LikeModel: model, reading.LikeSession: session,
+var answers = map[readerkit.Look]meaning{
+	readerkit.LikeCached: cacheRead, readerkit.LikeReasoning: reasoning,
+	readerkit.LikeModel: model, readerkit.LikeSession: session,
 }
 
 // isPromising reports whether the reader may have a use for a field, or a doubt about it.
@@ -32,24 +32,24 @@ func (c *columns) isPromising(name string) bool {
 	what, measureRank, _ := measureOf(key)
 	isOutcome := measureRank >= 0 && what >= instance
 	return rank >= 0 || isOutcome || known(key) || c.exporter.knows(key) || c.options.names(name) ||
-		reading.LookOf(name) != reading.LikeNothing
+		readerkit.LookOf(name) != readerkit.LikeNothing
 }
 
 // suspect makes validation watch the values of an unread column, if its name gives a reason.
 func (c *columns) suspect(column int) {
-	look, key := reading.LookOf(c.Names[column]), c.Keys[column]
+	look, key := readerkit.LookOf(c.Names[column]), c.Keys[column]
 	m, hasMeaning := answers[look]
 	sharingChosen := c.options.Sharing != "" && (m == session || m == cacheRead)
 	_, rank := meaningOf(key)
 	switch {
-	case look == reading.LikeNothing || c.options.Plain || c.id >= 0: // a per_request.csv has counts of its run
+	case look == readerkit.LikeNothing || c.options.Plain || c.id >= 0: // a per_request.csv has counts of its run
 	case look.ChangesWork():
 		c.suspicions = append(c.suspicions, suspicion{column, look})
-	case look == reading.LikeParts && (c.says(cacheRead) || c.options.Sharing != ""):
+	case look == readerkit.LikeParts && (c.says(cacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.says(m) || c.isNamed(meaningWords[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
 	case matches(c.exporter.misleads, key) || matches(c.exporter.repeats, key):
-	case rank >= 0 || known(key) || look == reading.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
+	case rank >= 0 || known(key) || look == readerkit.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
 	default:
 		c.suspicions = append(c.suspicions, suspicion{column, look})
 	}
@@ -120,7 +120,7 @@ func (f *file) notRead() (names []string) {
 // noteDoubts notes the unread columns that look as if they would change a result.
 func (f *file) noteDoubts(report *trace.Report) {
 	var doubts, work, flags []string
-	proposed := map[reading.Look]bool{}
+	proposed := map[readerkit.Look]bool{}
 	for _, s := range f.suspicions {
 		if !f.borneOut[s.column] {
 			continue
@@ -136,14 +136,14 @@ func (f *file) noteDoubts(report *trace.Report) {
 		proposed[s.look] = true
 	}
 	if work != nil {
-		report.AddNote(reading.WorkNote(work, proposed[reading.LikeSampling]))
+		report.AddNote(readerkit.WorkNote(work, proposed[readerkit.LikeSampling]))
 	}
 	remedy := nameColumns
 	if flags != nil {
 		remedy = advice.On("trace.column", "(use %s, or none in place of a name)", strings.Join(flags, " "))
 	}
 	if doubts != nil {
-		text := fmt.Sprintf("some columns are not read: %s %s", reading.Brief(doubts, ", "), remedy)
+		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.Brief(doubts, ", "), remedy)
 		report.AddNote(trace.Note{Text: text, Advice: remedy})
 	}
 	for _, one := range slices.Concat(f.ownFields, f.fields) {

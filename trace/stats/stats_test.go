@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -35,7 +35,7 @@ func of(t testing.TB, path string, f formats.Options, o stats.Options) *stats.St
 // The hit rates of Mooncake's published traces. The order of use inside a request moves
 // them by less than 0.2 points.
 func TestHitRatesOfTheFullTraces(t *testing.T) {
-	dir := outside.Folder(outside.TracesVariable)
+	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" {
 		t.Skip("mooncake/conversation_trace.jsonl.gz, mooncake/synthetic_trace.jsonl: set REPRISE_TRACES to their folder")
 	}

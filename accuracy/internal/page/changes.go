@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // clearChange is the measured factor from which a change has a direction.
@@ -74,7 +74,7 @@ var kindNames = map[string]string{
 
 // addChanges adds the errors on the published pairs of runs.
 func addChanges(p map[string]string) error {
-	pairs, err := simulatePairs(filepath.Join(outside.Folder(outside.MeasurementsVariable), "changes", "pairs.csv"))
+	pairs, err := simulatePairs(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "changes", "pairs.csv"))
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func addChanges(p map[string]string) error {
 		lines = append(lines, scoreChanges(byKind[kind]).row(cmp.Or(kindNames[kind], kind)))
 	}
 	lines = append(lines, scoreChanges(speeds).row("**all**"), scoreChanges(ttfts).row("all, by TTFT"))
-	pairs, err = simulatePairs(filepath.Join(outside.Folder(outside.HeldOutVariable), "pairs.csv"))
+	pairs, err = simulatePairs(filepath.Join(externaldata.Folder(externaldata.HeldOutVariable), "pairs.csv"))
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -40,7 +40,7 @@ func (f *imageFigure) near() int {
 
 // imageFigures simulates the runs of images/runs.csv. With asText, their images are only tokens.
 func imageFigures(asText bool) ([]*imageFigure, error) {
-	path := filepath.Join(outside.Folder(outside.MeasurementsVariable), "images", "runs.csv")
+	path := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "images", "runs.csv")
 	t, err := readTable(path)
 	if err != nil {
 		return nil, err

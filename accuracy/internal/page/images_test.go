@@ -3,14 +3,14 @@ package main
 import (
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 func TestRunsWithImagesKeepTheirAccuracy(t *testing.T) {
 	slow.Skip(t)
-	if outside.Folder(outside.MeasurementsVariable) == "" {
-		t.Skip("needs " + outside.MeasurementsVariable)
+	if externaldata.Folder(externaldata.MeasurementsVariable) == "" {
+		t.Skip("needs " + externaldata.MeasurementsVariable)
 	}
 	figures, err := imageFigures(false)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 func main() {
@@ -53,8 +53,8 @@ func run(dir string, check bool) error {
 			return err
 		}
 	}
-	variables := []string{outside.DataVariable, outside.MeasurementsVariable, outside.HeldOutVariable, outside.TimedRunsVariable}
-	if unset := slices.DeleteFunc(variables, func(name string) bool { return outside.Folder(name) != "" }); len(unset) > 0 {
+	variables := []string{externaldata.DataVariable, externaldata.MeasurementsVariable, externaldata.HeldOutVariable, externaldata.TimedRunsVariable}
+	if unset := slices.DeleteFunc(variables, func(name string) bool { return externaldata.Folder(name) != "" }); len(unset) > 0 {
 		why := "the page needs the folders of published runs: set " + strings.Join(unset, ", ")
 		if !check {
 			return errors.New(why)

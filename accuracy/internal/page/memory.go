@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	memory "github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -152,10 +152,10 @@ func twoDigits(v float64) float64 {
 
 // addMemory adds the parts on the memory plan.
 func addMemory(p map[string]string) error {
-	folder := filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory")
+	folder := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory")
 	named, errNamed := scoreMemory(folder, false)
 	sized, errSized := scoreMemory(folder, true)
-	held, errHeld := scoreMemory(outside.Folder(outside.HeldOutVariable), false)
+	held, errHeld := scoreMemory(externaldata.Folder(externaldata.HeldOutVariable), false)
 	if err := cmp.Or(errNamed, errSized, errHeld); err != nil {
 		return err
 	}

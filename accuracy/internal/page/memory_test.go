@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
 func TestTheMemoryPlanAgreesWithRealStarts(t *testing.T) {
 	slow.Skip(t)
-	if outside.Folder(outside.MeasurementsVariable) == "" {
-		t.Skip("needs " + outside.MeasurementsVariable)
+	if externaldata.Folder(externaldata.MeasurementsVariable) == "" {
+		t.Skip("needs " + externaldata.MeasurementsVariable)
 	}
 	for _, sizes := range []bool{false, true} {
-		s, err := scoreMemory(filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory"), sizes)
+		s, err := scoreMemory(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory"), sizes)
 		expect.NoError(t, err)
 		t.Log(s.line("errors"))
 		for _, c := range []struct {

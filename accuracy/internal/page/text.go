@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -55,7 +55,7 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 		return nil, err
 	}
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
-		outcomes, err := accuracy.Recorded(filepath.Join(outside.Folder(outside.DataVariable), "accuracy", "testdata", folder))
+		outcomes, err := accuracy.Recorded(filepath.Join(externaldata.Folder(externaldata.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -18,7 +18,7 @@ import (
 
 // addTTFT adds one error of TTFT for all models. The sources differ too much for a finer figure.
 func addTTFT(p map[string]string, plain []results.Row) error {
-	timed, err := timedErrors(outside.Folder(outside.TimedRunsVariable))
+	timed, err := timedErrors(externaldata.Folder(externaldata.TimedRunsVariable))
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -18,9 +18,9 @@ func TestTheIntervalOfAMedianFollowsTheBinomialLaw(t *testing.T) {
 
 func TestTTFTAgreesWithRunsWhoseRequestsArePublished(t *testing.T) {
 	slow.Skip(t)
-	folder := outside.Folder(outside.TimedRunsVariable)
+	folder := externaldata.Folder(externaldata.TimedRunsVariable)
 	if folder == "" {
-		t.Skip("needs " + outside.TimedRunsVariable)
+		t.Skip("needs " + externaldata.TimedRunsVariable)
 	}
 	errors, err := timedErrors(folder)
 	expect.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // differences names the ways in which two runs can differ. All but the first are the facts of a [loop].
@@ -123,8 +123,8 @@ func carry(loops []*loop, difference string) (c carried) {
 
 // This makes the figures of errors.md on how far a correction carries, and checks the printed ranges against them.
 func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
-	if outside.Folder(outside.MeasurementsVariable) == "" || testing.Short() {
-		t.Skip("needs the published runs in", outside.MeasurementsVariable, "and no -short")
+	if externaldata.Folder(externaldata.MeasurementsVariable) == "" || testing.Short() {
+		t.Skip("needs the published runs in", externaldata.MeasurementsVariable, "and no -short")
 	}
 	t.Chdir("../../..")
 	rows, err := Read(File)

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -28,7 +28,7 @@ const File = "accuracy/results.csv.gz"
 // its folders.
 func Cases() ([]*accuracy.Case, error) {
 	cases, err := accuracy.Bundled()
-	folder := outside.Folder(outside.MeasurementsVariable)
+	folder := externaldata.Folder(externaldata.MeasurementsVariable)
 	if err != nil || folder == "" {
 		return cases, err
 	}
@@ -37,7 +37,7 @@ func Cases() ([]*accuracy.Case, error) {
 	further, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
 	below, _ := filepath.Glob(filepath.Join(folder, "*", "measured.csv"))
 	if len(top)+len(below) == 0 {
-		return nil, usererr.Invalid(outside.MeasurementsVariable, folder, "a folder with tables of measurements")
+		return nil, usererr.Invalid(externaldata.MeasurementsVariable, folder, "a folder with tables of measurements")
 	}
 	more, err := accuracy.ReadFiles(slices.Concat(top, below, tiers, further))
 	bundled := map[string]bool{}
@@ -67,7 +67,7 @@ func Lacking(rows []Row, cases []*accuracy.Case) string {
 	for _, source := range slices.Sorted(maps.Keys(missing)) {
 		list = append(list, fmt.Sprintf("%s (%d)", source, missing[source]))
 	}
-	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names", outside.MeasurementsVariable, strings.Join(list, ", "))
+	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names", externaldata.MeasurementsVariable, strings.Join(list, ", "))
 }
 
 // The ways to predict a value.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 func TestOnlyAFewDraftsOfMTPCountAsMeasured(t *testing.T) {
@@ -24,10 +24,10 @@ func TestOnlyAFewDraftsOfMTPCountAsMeasured(t *testing.T) {
 }
 
 func TestDefaultAcceptanceIsTheMedianOfThePublishedRuns(t *testing.T) {
-	folder := outside.Folder(outside.MeasurementsVariable)
+	folder := externaldata.Folder(externaldata.MeasurementsVariable)
 	text, err := os.ReadFile(filepath.Join(folder, "deployments", "runs.jsonl"))
 	if folder == "" || err != nil {
-		t.Skip("needs deployments/runs.jsonl under", outside.MeasurementsVariable)
+		t.Skip("needs deployments/runs.jsonl under", externaldata.MeasurementsVariable)
 	}
 	published := map[int][]float64{} // by the number of drafts
 	for line := range strings.Lines(string(text)) {

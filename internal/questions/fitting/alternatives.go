@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -29,7 +29,7 @@ var olderPresets = map[string][]string{"vllm": {"vllm-0.12", "vllm-0.8"}, "sglan
 
 // suspects returns the descriptions that are easily mistaken for the given one, and the usual reasons for a slow
 // server. Fits and checks both try them. An engine's log has no loads.
-func (s *servers) suspects(loads []*measured.Load) []neighbour {
+func (s *servers) suspects(loads []*measurement.Load) []neighbour {
 	e := &s.plan.Pools[0].Engine
 	all := append(s.nearby(), neighbour{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
 	for _, preset := range olderPresets[e.Backend] {
@@ -45,9 +45,9 @@ func (s *servers) suspects(loads []*measured.Load) []neighbour {
 }
 
 // assumesHits reports whether the simulated prompts share prefixes, although no hit was measured.
-func assumesHits(loads []*measured.Load) bool {
-	shares := slices.ContainsFunc(loads, func(l *measured.Load) bool { return l.Shares })
-	return shares && !slices.ContainsFunc(loads, func(l *measured.Load) bool { return l.Cached > 0 })
+func assumesHits(loads []*measurement.Load) bool {
+	shares := slices.ContainsFunc(loads, func(l *measurement.Load) bool { return l.Shares })
+	return shares && !slices.ContainsFunc(loads, func(l *measurement.Load) bool { return l.Cached > 0 })
 }
 
 // nameAlternatives gives a fit the explanations of a [Check] for what a factor cannot show: images, and a TTFT that
@@ -55,7 +55,7 @@ func assumesHits(loads []*measured.Load) bool {
 func (f *fitter) nameAlternatives(ctx context.Context, o *Outcome) {
 	doubtsTTFT := o.Findings.Has("ttft_unexplained") || assumesHits(f.loads) && f.at.requestMs > usualScatterMs
 	doubtsSpeed := o.Refusal != nil || o.Findings.Has("description_in_doubt")
-	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 && slices.ContainsFunc(f.loads, func(l *measured.Load) bool { return l.Rebuilt })
+	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 && slices.ContainsFunc(f.loads, func(l *measurement.Load) bool { return l.Rebuilt })
 	if !doubtsTTFT && !(doubtsSpeed && mayLackImages) {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -33,7 +33,7 @@ type Check struct {
 }
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
-func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace measured.Pace) (*Check, error) {
+func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace) (*Check, error) {
 	p, err := prepare(base, paths, pace, true)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 }
 
 // check holds loads against the servers. found are the findings of their files.
-func (s *servers) check(ctx context.Context, loads []*measured.Load, found metrics.Findings) (*Check, error) {
+func (s *servers) check(ctx context.Context, loads []*measurement.Load, found metrics.Findings) (*Check, error) {
 	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: found, servers: s}
 	c.Server = s.plan.Pools[0].DescribeServer()
 	for _, l := range loads {
@@ -74,7 +74,7 @@ func (c *Check) judgeLoad(s *Speed) {
 	if l.Doubt.Text != "" {
 		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
-	if c.servers.speculation() == nil && l.Drafts.ChunkTokens > measured.SeveralTokens {
+	if c.servers.speculation() == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens {
 		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
 	}
 	if s.TTFT.is(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
@@ -91,13 +91,13 @@ var (
 )
 
 // passRange returns the factors on the predicted passes that real servers have under a load.
-func (s *servers) passRange(l *measured.Load) (r calibration.Range, ok bool) {
+func (s *servers) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
 	return run.RangeOf(s.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
 }
 
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
 // the other ranges also cover simulations whose passes are at either end of that range, in each draw of arrivals.
-func (s *servers) speedAt(ctx context.Context, l *measured.Load) (*Speed, error) {
+func (s *servers) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
 	passes, ranged := s.passRange(l)
 	first, _ := run.RangeOf(s.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
 	if !ranged {
@@ -109,7 +109,7 @@ func (s *servers) speedAt(ctx context.Context, l *measured.Load) (*Speed, error)
 		if l.HasImages() { // the host may be as far off as the passes
 			tried = s.withImageMs(factor * s.imageMs())
 		}
-		all, err := tried.run(ctx, []*measured.Load{l}, onlyFactor(factor))
+		all, err := tried.run(ctx, []*measurement.Load{l}, onlyFactor(factor))
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +169,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		l = c.Alternatives[0].Speed.Load
 	}
 	like := &Likeness{Trace: l.Parts[0].Trace}
-	f := &fitter{servers: c.servers, loads: []*measured.Load{l}}
+	f := &fitter{servers: c.servers, loads: []*measurement.Load{l}}
 	if withImages || focus.otherBatch() && len(c.Alternatives) > 0 {
 		f.servers = c.Alternatives[0].servers
 		like.With = c.Alternatives[0].Name

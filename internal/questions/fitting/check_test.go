@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -19,7 +19,7 @@ import (
 
 func checked(t *testing.T, set []string, paths ...string) *Check {
 	t.Helper()
-	c, err := CheckSpeed(t.Context(), serversOf(t, set...).base, paths, measured.Pace{})
+	c, err := CheckSpeed(t.Context(), serversOf(t, set...).base, paths, measurement.Pace{})
 	want.NoError(t, err)
 	return c
 }
@@ -94,7 +94,7 @@ func TestBatchLimitsLieALittleAboveWhatWasDecoded(t *testing.T) {
 		ttft     Position
 		want     []any
 	}{{20, Above, []any{8, 10, 16, 20}}, {24, Within, nil}, {30, Within, []any{16, 20, 24}}} {
-		l := &measured.Load{Figures: measured.Figures{OutputRate: 100 * c.decoding}, Medians: times(1, 10)}
+		l := &measurement.Load{Figures: measurement.Figures{OutputRate: 100 * c.decoding}, Medians: times(1, 10)}
 		var limits []any
 		for _, n := range (&Check{servers: s, Loads: []*Speed{{Load: l, TTFT: &Expectation{Position: c.ttft}}}}).batchLimits() {
 			limits = append(limits, n.value)
@@ -107,16 +107,16 @@ func TestAVerdictIsLimitedByWhatItsLoadShows(t *testing.T) {
 	caching := serversOf(t)
 	for i, c := range []struct {
 		servers *servers
-		load    measured.Load
+		load    measurement.Load
 		ttft    Position
 		want    string
 	}{
-		{caching, measured.Load{Drafts: measured.Drafts{ChunkTokens: 1.2}}, Above, ""},
-		{caching, measured.Load{Drafts: measured.Drafts{ChunkTokens: 1.3}}, Within, "came 1.3 at a time"},
-		{caching, measured.Load{Name: "a", Doubt: measured.Doubt{Text: "odd"}}, Within, "In a, odd."},
-		{caching, measured.Load{}, Below, "reuse_differs"},
-		{caching, measured.Load{Shares: true}, Below, ""},
-		{serversOf(t, "engine.enable_prefix_caching=false"), measured.Load{}, Below, ""},
+		{caching, measurement.Load{Drafts: measurement.Drafts{ChunkTokens: 1.2}}, Above, ""},
+		{caching, measurement.Load{Drafts: measurement.Drafts{ChunkTokens: 1.3}}, Within, "came 1.3 at a time"},
+		{caching, measurement.Load{Name: "a", Doubt: measurement.Doubt{Text: "odd"}}, Within, "In a, odd."},
+		{caching, measurement.Load{}, Below, "reuse_differs"},
+		{caching, measurement.Load{Shares: true}, Below, ""},
+		{serversOf(t, "engine.enable_prefix_caching=false"), measurement.Load{}, Below, ""},
 	} {
 		check := &Check{servers: c.servers}
 		check.judgeLoad(&Speed{Load: &c.load, TTFT: &Expectation{Position: c.ttft}})
@@ -137,7 +137,7 @@ func TestAWaitIsAQueueBeyondWhatTheTPOTExplains(t *testing.T) {
 		{10, 1000, 3 * 100}, {20, 1000, 3 * 200}, {5, 1000, 3 * 100}, {10, 40, 100 + 400/4}, {10, 4, 100 + 50},
 	} {
 		for _, moreMs := range []float64{0, 1} {
-			s := Speed{Load: &measured.Load{Figures: measured.Figures{OutputTokens: c.tokens}}, TTFT: expect(c.longestMs+moreMs, 50, 10, 100), TPOT: expect(c.tpotMs, 10, 7, 12)}
+			s := Speed{Load: &measurement.Load{Figures: measurement.Figures{OutputTokens: c.tokens}}, TTFT: expect(c.longestMs+moreMs, 50, 10, 100), TPOT: expect(c.tpotMs, 10, 7, 12)}
 			s.judge(50)
 			want.Same(t, c, s.Queued, moreMs > 0)
 		}
@@ -154,7 +154,7 @@ func TestFiguresOverruleTheTPOTOnlyFarOutsideTheirRanges(t *testing.T) {
 	want.Same(t, "1.4 times", []string{outran(14, 10), outran(15, 10), outran(15, 5)}, []string{"false false", "true true", "true false"})
 
 	// Half of the requests failed, and each took 300 + 10 × 30 ms in place of 100 + 10 × 10.
-	s := &Speed{Load: &measured.Load{Figures: measured.Figures{Completed: 5, Failed: 5, OutputTokens: 11}},
+	s := &Speed{Load: &measurement.Load{Figures: measurement.Figures{Completed: 5, Failed: 5, OutputTokens: 11}},
 		TTFT: expect(300, 100, 1, 1), TPOT: expect(30, 10, 1, 1), Throughput: expect(10, 600, 1, 1)}
 	want.Near(t, "stretch", s.Stretch(), 60.0/2/3)
 	s.TPOT = nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/results/stats"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -18,7 +18,7 @@ import (
 type Outcome struct {
 	Card     *fit.Card
 	Findings metrics.Findings // those of the card
-	Loads    []*measured.Load
+	Loads    []*measurement.Load
 	HeldOut  []fit.PointCard // the loads that only check the fit
 	// RandomRouting is set if a load was simulated with the experts that random token ids choose.
 	RandomRouting bool
@@ -103,7 +103,7 @@ const (
 // fitter is a running fit.
 type fitter struct {
 	*servers
-	loads []*measured.Load
+	loads []*measurement.Load
 
 	at      parameters
 	current []simulated // each load, simulated with those parameters
@@ -158,19 +158,19 @@ func (f *fitter) solve(ctx context.Context, before []simulated) error {
 // metric is one of the three latencies of a request.
 type metric struct {
 	name string
-	of   func(measured.Times) float64
+	of   func(measurement.Times) float64
 }
 
 var (
-	tpot = metric{"TPOT", func(t measured.Times) float64 { return t.TPOTMs }}
-	e2e  = metric{"latency", func(t measured.Times) float64 { return t.E2EMs }}
-	ttft = metric{"TTFT", func(t measured.Times) float64 { return t.TTFTMs }}
+	tpot = metric{"TPOT", func(t measurement.Times) float64 { return t.TPOTMs }}
+	e2e  = metric{"latency", func(t measurement.Times) float64 { return t.E2EMs }}
+	ttft = metric{"TTFT", func(t measurement.Times) float64 { return t.TTFTMs }}
 )
 
 // primaryMetric returns the metric to which the factor is fitted. That is TPOT, which tells most about the time of
 // a pass, if a quarter of the load's requests have it. Otherwise it is the total latency on the same condition,
 // and last the TTFT, with which nothing checks the time of output tokens.
-func primaryMetric(l *measured.Load) metric {
+func primaryMetric(l *measurement.Load) metric {
 	for _, f := range []metric{tpot, e2e} {
 		known := 0
 		for _, t := range l.Times {
@@ -316,7 +316,7 @@ func (f *fitter) residualMs(i int) float64 {
 	if f.loads[i].Times == nil {
 		return f.loads[i].Medians.TTFTMs - f.current[i].medians.TTFTMs + f.current[i].frontMs
 	}
-	return quantileOf(f.loads[i], q).TTFTMs - measured.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
+	return quantileOf(f.loads[i], q).TTFTMs - measurement.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
 }
 
 // longestRequestTime returns an upper bound for the time per request. It comes from the fastest hundredth of the
@@ -329,23 +329,23 @@ func (f *fitter) longestRequestTime(i int) float64 {
 	if l.Times == nil {
 		return ttftMs
 	}
-	engineMs := measured.Quantiles(now.times, fastest).TTFTMs - now.frontMs
+	engineMs := measurement.Quantiles(now.times, fastest).TTFTMs - now.frontMs
 	return ttftMs - float64(min(max(engineMs, 0), ttftMs)/2)
 }
 
 // quantileOf returns a quantile of a load's times, or the medians of a summary.
-func quantileOf(l *measured.Load, q float64) measured.Times {
+func quantileOf(l *measurement.Load, q float64) measurement.Times {
 	if l.Times == nil {
 		return l.Medians
 	}
-	return measured.Quantiles(l.Times, q)
+	return measurement.Quantiles(l.Times, q)
 }
 
 // observe returns the statistics that the fit compares for the i-th load, from its measured or simulated times.
 // The solver knows only TTFT and TPOT, so the primary metric takes the place of TPOT.
-func (f *fitter) observe(i int, list []measured.Times) fit.Medians {
+func (f *fitter) observe(i int, list []measurement.Times) fit.Medians {
 	if l := f.loads[i]; l.Times == nil {
-		list = []measured.Times{l.Summarize(list)}
+		list = []measurement.Times{l.Summarize(list)}
 	}
 	primary := primaryMetric(f.loads[i])
 	requests := make([]fit.Request, len(list))
@@ -378,7 +378,7 @@ func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	for i, l := range f.loads {
 		list := l.Times
 		if list == nil {
-			list = []measured.Times{l.Medians}
+			list = []measurement.Times{l.Medians}
 		}
 		loop.Measured = append(loop.Measured, f.observe(i, list))
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -91,7 +91,7 @@ func correct(t *testing.T, path string, set []string) (*Outcome, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := PrepareCorrection(base, []string{path}, measured.Pace{})
+	c, err := PrepareCorrection(base, []string{path}, measurement.Pace{})
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +247,7 @@ func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
 }
 
 func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
-	m := &measurement{requests: served(t, 200, 20, small("engine.max_num_seqs=4")), rate: 20, copies: 1}
+	m := &benchmarkRun{requests: served(t, 200, 20, small("engine.max_num_seqs=4")), rate: 20, copies: 1}
 	o := mustCorrect(t, m.lines(t, m.vllm()), small())
 	if r := o.Card.Requests; r.Points[0].Measured.TTFTMs < 1000 || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
 		t.Errorf("%+v gave %v µs; %v", r.Points[0].Measured, r.RequestUs, o.Findings)

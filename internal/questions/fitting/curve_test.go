@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/models/terms"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -47,27 +47,27 @@ func TestListedRequestsAreComparedWithoutTheirOuterTenths(t *testing.T) {
 	for _, ms := range []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0} {
 		f.loads[0].Times = append(f.loads[0].Times, times(1, ms))
 	}
-	f.current[0].times = []measured.Times{times(1, 5)}
+	f.current[0].times = []measurement.Times{times(1, 5)}
 	want.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
 }
 
 func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
 	for i, c := range []struct {
-		load    measured.Load
+		load    measurement.Load
 		queueMs float64 // of a simulated TTFT of 1 s
 		want    bool
 	}{
-		{measured.Load{Medians: times(601, 1)}, 800, true}, {measured.Load{Medians: times(600, 1)}, 800, false},
-		{measured.Load{Rebuilt: true}, 800, true}, {measured.Load{Rebuilt: true}, 500, false},
-		{measured.Load{Rebuilt: true, Pace: measured.Pace{Concurrency: 1}}, 800, false},
+		{measurement.Load{Medians: times(601, 1)}, 800, true}, {measurement.Load{Medians: times(600, 1)}, 800, false},
+		{measurement.Load{Rebuilt: true}, 800, true}, {measurement.Load{Rebuilt: true}, 500, false},
+		{measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}}, 800, false},
 	} {
-		f := &fitter{loads: []*measured.Load{&c.load}, current: []simulated{{medians: times(1000, 1), queueMs: c.queueMs}}}
+		f := &fitter{loads: []*measurement.Load{&c.load}, current: []simulated{{medians: times(1000, 1), queueMs: c.queueMs}}}
 		want.Same(t, i, f.inOpenQueue(0), c.want)
 	}
 }
 
 func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
-	f := &fitter{loads: []*measured.Load{{}, {}, {}, {}, {Pace: measured.Pace{Rate: 1}}}}
+	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, {Pace: measurement.Pace{Rate: 1}}}}
 	all := []simulated{{medians: times(100, 10)}, {medians: times(124, 10.2)}, {medians: times(126, 10)}, {medians: times(100, 10.4)}, {medians: times(100, 10)}}
 	for i := range all {
 		want.Same(t, i, f.sameLoad(all, 0, i), i < 2)

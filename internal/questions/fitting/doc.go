@@ -21,9 +21,9 @@
 //	terms         are fitted with the time per request, to the loads that have a TPOT (terms.go)
 //	judge         turns signs of a wrong description into findings or a refusal (guards.go, residuals.go)
 //
-// Each file, and each summary in a file, is a [measured.Load] of its own, and all get the same correction.
+// Each file, and each summary in a file, is a [measurement.Load] of its own, and all get the same correction.
 // Cache hits and accepted drafts save work that the factor must not take for speed, so they are simulated
-// as the file states them (drafts.go, and package measured).
+// as the file states them (drafts.go, and package measurement).
 //
 // # Example
 //
@@ -37,5 +37,5 @@
 // A check that needs no simulation belongs in [PrepareCorrection]. A check of the fitted simulation belongs
 // in fitter.judgeLoad, with its threshold at the top of guards.go, and its statistic in residuals.go if it
 // compares request by request. The card stores the finding, and every run with that card repeats it.
-// A new kind of file needs no edit here: package measured reads it.
+// A new kind of file needs no edit here: package measurement reads it.
 package fitting

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -42,7 +42,7 @@ func (s *servers) streamInterval() (tokens int) {
 
 // checkDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
 // drafts for the measured acceptance.
-func (s *servers) checkDrafts(l *measured.Load) error {
+func (s *servers) checkDrafts(l *measurement.Load) error {
 	described := s.speculation()
 	switch {
 	case described == nil && l.Drafts.Used:
@@ -58,10 +58,10 @@ func (s *servers) checkDrafts(l *measured.Load) error {
 }
 
 // judgeDrafts adds a finding where the factor may hold the effect of drafts.
-func (s *servers) judgeDrafts(l *measured.Load, found *metrics.Findings) {
+func (s *servers) judgeDrafts(l *measurement.Load, found *metrics.Findings) {
 	described := s.speculation()
 	switch {
-	case described == nil && l.Drafts.ChunkTokens > measured.SeveralTokens:
+	case described == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens:
 		found.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
 	case described != nil && acceptanceLength(described, l.Drafts) == 0 && described.Acceptance.Rates == nil:
 		found.Add("description_in_doubt", "%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.", l.Name)
@@ -101,15 +101,15 @@ func (f *fitter) keepAcceptance() (err error) {
 // acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the described
 // acceptance. A length that the file states replaces the described one. If neither states any, the number of
 // tokens in a chunk of the stream stands in for it.
-func acceptanceLength(described *engine.Speculative, d measured.Drafts) float64 {
-	if described.Acceptance.Rates != nil || d.ChunkTokens <= measured.SeveralTokens {
+func acceptanceLength(described *engine.Speculative, d measurement.Drafts) float64 {
+	if described.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SeveralTokens {
 		return d.AcceptanceLength
 	}
 	return cmp.Or(d.AcceptanceLength, d.ChunkTokens)
 }
 
 // withAcceptance returns pools that accept as many drafts as a load's servers did.
-func withAcceptance(pools []run.Pool, d measured.Drafts) []run.Pool {
+func withAcceptance(pools []run.Pool, d measurement.Drafts) []run.Pool {
 	pools = slices.Clone(pools)
 	for i := range pools {
 		described := pools[i].Engine.Speculative

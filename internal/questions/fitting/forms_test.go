@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// measurement is what a client saw of a server.
-type measurement struct {
+// benchmarkRun is what a client saw of a server.
+type benchmarkRun struct {
 	requests []logged
 	rate     float64 // 0 in a closed loop
 	clients  int
@@ -39,20 +39,20 @@ type form struct {
 	timed bool // it has the start of each request
 	// statesCached, statesPrefix and showsDrafts say which fields it has.
 	statesCached, statesPrefix, showsDrafts bool
-	write                                   func(*testing.T, *measurement) string
+	write                                   func(*testing.T, *benchmarkRun) string
 }
 
 var forms = []form{
-	{"log", true, true, false, false, func(t *testing.T, m *measurement) string { return file(t, "log.csv", m.table("timestamp_ms")) }},
+	{"log", true, true, false, false, func(t *testing.T, m *benchmarkRun) string { return file(t, "log.csv", m.table("timestamp_ms")) }},
 	{"run", true, true, false, false, writeRun},
-	{"vllm summary", false, false, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.vllm()) }},
-	{"vllm detailed", true, false, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.detailed(m.vllm(), true)) }},
-	{"sglang summary", false, true, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.sglang()) }},
-	{"sglang detailed", false, true, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.detailed(m.sglang(), false)) }},
-	{"guidellm sample", false, true, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.guideLLM(20)) }},
-	{"guidellm", true, true, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.guideLLM(len(m.requests))) }},
-	{"aiperf summary", false, true, true, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.aiperf()) }},
-	{"aiperf records", true, true, false, true, func(t *testing.T, m *measurement) string { return m.lines(t, m.aiperfRecords()...) }},
+	{"vllm summary", false, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.vllm()) }},
+	{"vllm detailed", true, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.detailed(m.vllm(), true)) }},
+	{"sglang summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.sglang()) }},
+	{"sglang detailed", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.detailed(m.sglang(), false)) }},
+	{"guidellm sample", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.guideLLM(20)) }},
+	{"guidellm", true, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.guideLLM(len(m.requests))) }},
+	{"aiperf summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.aiperf()) }},
+	{"aiperf records", true, true, false, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.aiperfRecords()...) }},
 }
 
 func (q logged) tpotMs() float64 { return (q.e2eMs - q.ttftMs) / float64(q.output-1) }
@@ -67,7 +67,7 @@ func column[T any](requests []logged, of func(logged) T) (values []T) {
 // figures holds the statistics that the tools give of one quantity.
 type figures struct{ sum, mean, median, deviation float64 }
 
-func (m *measurement) figures(of func(logged) float64) (f figures) {
+func (m *benchmarkRun) figures(of func(logged) float64) (f figures) {
 	values := column(m.requests, of)
 	for _, v := range values {
 		f.sum += v
@@ -88,14 +88,14 @@ func ttftOf(q logged) float64   { return q.ttftMs }
 func e2eOf(q logged) float64    { return q.e2eMs }
 
 // reported returns the cached tokens of a request, or nil if the server does not report them.
-func (m *measurement) reported(q logged) any {
+func (m *benchmarkRun) reported(q logged) any {
 	if !m.reportsCached {
 		return nil
 	}
 	return q.cached
 }
 
-func (m *measurement) table(timeColumn string) string {
+func (m *benchmarkRun) table(timeColumn string) string {
 	var rows strings.Builder
 	for _, q := range m.requests {
 		cached := ""
@@ -108,11 +108,11 @@ func (m *measurement) table(timeColumn string) string {
 }
 
 // writeRun writes the folder of a run, with the measured times in its log.
-func writeRun(t *testing.T, m *measurement) string {
+func writeRun(t *testing.T, m *benchmarkRun) string {
 	dir := filepath.Join(t.TempDir(), "run")
 	log, err := formats.Open([]string{file(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,e2e_ms\n0,10,10,100\n")}, formats.Options{})
 	if err == nil {
-		err = (&measured.Source{Trace: log}).WriteRun(dir, rundir.Tool{})
+		err = (&measurement.Source{Trace: log}).WriteRun(dir, rundir.Tool{})
 	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(m.table("arrival_ms")), 0o666)
@@ -123,7 +123,7 @@ func writeRun(t *testing.T, m *measurement) string {
 	return dir
 }
 
-func (m *measurement) lines(t *testing.T, objects ...object) string {
+func (m *benchmarkRun) lines(t *testing.T, objects ...object) string {
 	var text []byte
 	for _, o := range objects {
 		line, err := json.Marshal(o)
@@ -136,7 +136,7 @@ func (m *measurement) lines(t *testing.T, objects ...object) string {
 }
 
 // serving returns the fields that the benchmarks of vLLM and SGLang have in common.
-func (m *measurement) serving() object {
+func (m *benchmarkRun) serving() object {
 	tpot := m.figures(logged.tpotMs)
 	o := object{
 		"request_rate": "inf", "completed": len(m.requests), "total_input_tokens": m.figures(inputOf).sum, "total_output_tokens": m.figures(outputOf).sum,
@@ -150,7 +150,7 @@ func (m *measurement) serving() object {
 	return o
 }
 
-func (m *measurement) vllm() object {
+func (m *benchmarkRun) vllm() object {
 	o := m.serving()
 	o["mean_itl_ms"] = m.chunk * m.figures(logged.tpotMs).mean
 	o["random_prefix_len"] = m.prefix
@@ -160,7 +160,7 @@ func (m *measurement) vllm() object {
 	return o
 }
 
-func (m *measurement) sglang() object {
+func (m *benchmarkRun) sglang() object {
 	o := m.serving()
 	if m.chunk > 1 { // its server always says so
 		o["accept_length"] = m.chunk
@@ -174,7 +174,7 @@ func (m *measurement) sglang() object {
 	return o
 }
 
-func (m *measurement) detailed(o object, starts bool) object {
+func (m *benchmarkRun) detailed(o object, starts bool) object {
 	o["input_lens"], o["output_lens"] = column(m.requests, inputOf), column(m.requests, outputOf)
 	o["ttfts"] = column(m.requests, func(q logged) float64 { return q.ttftMs / 1000 })
 	o["itls"] = column(m.requests, func(q logged) []float64 { return []float64{(q.e2eMs - q.ttftMs) / 1000} })
@@ -186,7 +186,7 @@ func (m *measurement) detailed(o object, starts bool) object {
 	return o
 }
 
-func (m *measurement) guideLLM(kept int) object {
+func (m *benchmarkRun) guideLLM(kept int) object {
 	of := func(value func(logged) float64) object {
 		f := m.figures(value)
 		return object{"successful": object{"mean": f.mean, "median": f.median, "std_dev": f.deviation}}
@@ -210,7 +210,7 @@ func (m *measurement) guideLLM(kept int) object {
 	}
 }
 
-func (m *measurement) aiperf() object {
+func (m *benchmarkRun) aiperf() object {
 	of := func(value func(logged) float64) object {
 		f := m.figures(value)
 		return object{"avg": f.mean, "p50": f.median, "std": f.deviation}
@@ -234,7 +234,7 @@ func (m *measurement) aiperf() object {
 	return o
 }
 
-func (m *measurement) aiperfRecords() []object {
+func (m *benchmarkRun) aiperfRecords() []object {
 	ns := func(ms float64) int64 { return 1.7e18 + int64(ms*1e6) }
 	return column(m.requests, func(q logged) object {
 		metrics := object{

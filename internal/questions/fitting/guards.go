@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -140,7 +140,7 @@ type FactorError struct {
 func (e *FactorError) Unwrap() error { return e.error }
 
 // refuseMisfit words the refusal of a load whose primary metric stays off with the best correction.
-func refuseMisfit(l *measured.Load, best string, off float64) error {
+func refuseMisfit(l *measurement.Load, best string, off float64) error {
 	metric := primaryMetric(l).name
 	return usererr.New("with the best %s, the %s %s is still off by %s, so %s",
 		best, l.StatisticOf(metric), metric, human.Percent(off), wrongDescription).At(l.Name).
@@ -162,7 +162,7 @@ func (s *servers) refuseFactor(factor float64, size, check string, hitsExplain b
 }
 
 // worstLoad returns the load whose primary metric is furthest off, and that error.
-func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
+func (f *fitter) worstLoad() (worst *measurement.Load, most float64) {
 	for i, l := range f.loads {
 		if off := math.Abs(1/f.ratio(i, primaryMetric(l)) - 1); off > most {
 			worst, most = l, off
@@ -210,7 +210,7 @@ func (f *fitter) promptsTooFast(i int) bool {
 // stepChance is the share by which the TTFT of a rebuilt closed loop varies with how its clients fall into step.
 const stepChance = 0.2
 
-func fallsIntoStep(l *measured.Load) bool { return l.Rebuilt && l.Pace.Concurrency > 1 }
+func fallsIntoStep(l *measurement.Load) bool { return l.Rebuilt && l.Pace.Concurrency > 1 }
 
 // isShortByChance reports whether a load's TTFT is within [stepChance] of the simulated one, and falls short only of
 // the time per request that the other loads ask for, not of its time in the engine.
@@ -263,7 +263,7 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 }
 
 // compareServer adds a finding for each key in which a result contradicts the description.
-func (s *servers) compareServer(l *measured.Load, found *metrics.Findings) {
+func (s *servers) compareServer(l *measurement.Load, found *metrics.Findings) {
 	differences, err := s.point.Differences(&l.Server)
 	if err != nil {
 		found.Add("description_in_doubt", "The configuration could not be checked against %s", usererr.Of(err).OneLine())
@@ -350,7 +350,7 @@ func (f *fitter) neighbours(ctx context.Context) string {
 }
 
 // nearer returns the suspects that need a correction at least 1.1 times smaller, the best first.
-func (s *servers) nearer(loads []*measured.Load, factor float64, factorOf func(*servers) (float64, bool)) (better []neighbour) {
+func (s *servers) nearer(loads []*measurement.Load, factor float64, factorOf func(*servers) (float64, bool)) (better []neighbour) {
 	const gain = 1.1
 	for _, n := range s.suspects(loads) {
 		other, err := s.with(n.assignment())

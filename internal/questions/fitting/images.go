@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -17,11 +17,11 @@ import (
 
 // statedImages returns the images that the user gives each request of a summary. With an input, the keys describe
 // other traffic.
-func (s *servers) statedImages(t *config.Trace) measured.Images {
+func (s *servers) statedImages(t *config.Trace) measurement.Images {
 	if t.Input != nil {
-		return measured.Images{}
+		return measurement.Images{}
 	}
-	m := measured.Images{Count: *cmp.Or(t.Images, new(0)), Tokens: *cmp.Or(t.Images, new(1)) * int(s.plan.Pools[0].ImageTokens)}
+	m := measurement.Images{Count: *cmp.Or(t.Images, new(0)), Tokens: *cmp.Or(t.Images, new(1)) * int(s.plan.Pools[0].ImageTokens)}
 	ruledOut := t.Images != nil && *t.Images == 0
 	if v := s.plan.Pools[0].Vision(); v.Hidden > 0 && !ruledOut {
 		m.Rule = v.ImageTokens
@@ -141,7 +141,7 @@ func (c *Check) slowerHost(ctx context.Context) []neighbour {
 	if !focus.Load.HasImages() || !focus.TTFT.is(Above) {
 		return nil
 	}
-	f := &fitter{servers: c.servers, loads: []*measured.Load{focus.Load}}
+	f := &fitter{servers: c.servers, loads: []*measurement.Load{focus.Load}}
 	if f.moveTo(ctx, onlyFactor(1)) != nil || f.fitImageTime(ctx) != nil || f.imageMs() <= c.servers.imageMs() {
 		return nil
 	}

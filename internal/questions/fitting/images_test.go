@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -64,7 +64,7 @@ func TestASlowHostExplainsAQueueOfImagesBeforeASmallBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := CheckSpeed(t.Context(), base, []string{path}, measured.Pace{})
+	check, err := CheckSpeed(t.Context(), base, []string{path}, measurement.Pace{})
 	if err != nil || len(check.Alternatives) == 0 {
 		t.Fatalf("%v, %+v: want an alternative", err, check)
 	}

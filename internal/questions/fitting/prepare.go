@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -17,8 +17,8 @@ import (
 // measured. It has terms only from two loads on, because one load cannot tell them apart.
 type Correction struct {
 	servers *servers
-	loads   []*measured.Load
-	heldOut []*measured.Load // they only check the fit
+	loads   []*measurement.Load
+	heldOut []*measurement.Load // they only check the fit
 	// Findings are those of the inputs. They are stored with those of the fit.
 	Findings metrics.Findings
 }
@@ -29,15 +29,15 @@ type Correction struct {
 // The number of instances is never fitted, because a wrong one fits as well as the right one. A log must name its
 // instances, or the description must count them. A benchmark or a replay is taken to have met one instance unless
 // the description says otherwise.
-func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*Correction, error) {
+func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace) (*Correction, error) {
 	return prepare(base, paths, pace, false)
 }
 
 // widestSpread is that of lengths that lie evenly between 0 and twice their mean.
 const widestSpread = 0.58
 
-// prepare reads the loads. rerun is as in [measured.Options].
-func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) (*Correction, error) {
+// prepare reads the loads. rerun is as in [measurement.Options].
+func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun bool) (*Correction, error) {
 	var spread *float64
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil { // with an input, it describes other traffic
 		spread = t.Spread
@@ -51,12 +51,12 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 	c := &Correction{}
 	var s *servers
 	reported := false
-	o := measured.Options{
+	o := measurement.Options{
 		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
 		Open: Opener(written.Trace), Rerun: rerun, Spread: spread,
 	}
 	// The first report completes the description. The others are only compared with it.
-	o.Complete = func(report *serverinfo.Report, o *measured.Options) (err error) {
+	o.Complete = func(report *serverinfo.Report, o *measurement.Options) (err error) {
 		if s == nil || !reported && !report.IsEmpty() {
 			reported = !report.IsEmpty()
 			s, err = describedWith(base, report)
@@ -69,7 +69,7 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 		return err
 	}
 	for _, path := range paths {
-		loads, err := measured.Read(path, o)
+		loads, err := measurement.Read(path, o)
 		if err != nil {
 			return nil, err
 		}
@@ -81,12 +81,12 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 	if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
 		return nil, err
 	}
-	if err := measured.ShareSpread(c.loads); err != nil {
+	if err := measurement.ShareSpread(c.loads); err != nil {
 		return nil, err
 	}
 	c.servers = s
 	c.Findings = slices.Concat(s.plan.Findings, c.Findings)
-	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measured.Load).HasImages) {
+	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measurement.Load).HasImages) {
 		c.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}
 	for _, l := range c.loads {
@@ -109,12 +109,12 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 		}
 		c.Findings.Join(l.Findings...)
 	}
-	return c, measured.CheckStatedImages(c.loads, &c.Findings)
+	return c, measurement.CheckStatedImages(c.loads, &c.Findings)
 }
 
 // add takes a load, unless it is a copy of an earlier one, which would then count twice.
-func (c *Correction) add(l *measured.Load) {
-	i := slices.IndexFunc(c.loads, func(other *measured.Load) bool {
+func (c *Correction) add(l *measurement.Load) {
+	i := slices.IndexFunc(c.loads, func(other *measurement.Load) bool {
 		return other.Digest == l.Digest && mediansOf(other.Medians) == mediansOf(l.Medians)
 	})
 	if i < 0 {
@@ -124,13 +124,13 @@ func (c *Correction) add(l *measured.Load) {
 	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).AtMost(metrics.Note))
 }
 
-// Opener returns the function Open of a [measured.Reader] with the user's settings.
+// Opener returns the function Open of a [measurement.Reader] with the user's settings.
 func Opener(settings config.Trace) func(path string, asLog bool) (trace.Trace, error) {
 	return func(path string, asLog bool) (trace.Trace, error) { return open(settings, path, asLog) }
 }
 
 // open opens a log or a result. The readers of benchmark results refuse a
-// shared prefix, so such a file is opened without it, and [measured.Read] adds the prefix to its calls.
+// shared prefix, so such a file is opened without it, and [measurement.Read] adds the prefix to its calls.
 func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	settings.Path = []string{path}
 	if asLog && settings.Format == formats.Auto {
@@ -139,7 +139,7 @@ func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	t, err := settings.Open()
 	if err != nil && settings.SharedPrefix > 0 {
 		settings.SharedPrefix = 0
-		if result, problem := settings.Open(); problem == nil && measured.IsBenchmark(result) {
+		if result, problem := settings.Open(); problem == nil && measurement.IsBenchmark(result) {
 			return result, nil
 		}
 	}

@@ -17,7 +17,7 @@ import (
 type site struct {
 	*rand.Rand
 	factor, requestMs float64
-	load              measurement
+	load              benchmarkRun
 	form
 	shortest int // prompt
 }
@@ -25,7 +25,7 @@ type site struct {
 // drawSite draws a site. The summaries of vLLM and SGLang have only mean lengths, so their loads get equal ones.
 func drawSite(random *rand.Rand, f form) *site {
 	const requests = 150
-	s := &site{Rand: random, form: f, load: measurement{chunk: 1, copies: 1}}
+	s := &site{Rand: random, form: f, load: benchmarkRun{chunk: 1, copies: 1}}
 	s.factor, s.requestMs = s.between(0.8, 1.35), s.between(5, 40)
 	input, output, spread := s.between(800, 3000), s.between(80, 200), 0.6
 	if f.name == "vllm summary" || f.name == "sglang summary" {
@@ -52,7 +52,7 @@ func drawSite(random *rand.Rand, f form) *site {
 func (s *site) between(low, high float64) float64 { return low + s.Float64()*(high-low) }
 
 // measure runs the load on the server, with its passes slower by a further factor.
-func (s *site) measure(t *testing.T, slower float64, set ...string) *measurement {
+func (s *site) measure(t *testing.T, slower float64, set ...string) *benchmarkRun {
 	m := s.load
 	m.requests = slices.Clone(m.requests)
 	set = append(small(set...), fmt.Sprint("latency.speedup=", 1/s.factor/slower), fmt.Sprint("latency.request_us=", 1000*s.requestMs))
@@ -66,14 +66,14 @@ func (s *site) measure(t *testing.T, slower float64, set ...string) *measurement
 	return &m
 }
 
-func (s *site) withHits(t *testing.T) (m *measurement, prefix int) {
+func (s *site) withHits(t *testing.T) (m *benchmarkRun, prefix int) {
 	prefix = int(float64(s.shortest) * s.between(0.4, 0.95))
 	return s.measure(t, 1, fmt.Sprint("trace.shared_prefix=", prefix)), prefix
 }
 
 var drafting = []string{"engine.speculative.method=eagle", "engine.speculative.num_speculative_tokens=3"}
 
-func (s *site) withDrafts(t *testing.T) *measurement {
+func (s *site) withDrafts(t *testing.T) *benchmarkRun {
 	first, second, third := s.between(0.6, 0.9), s.between(0.5, 0.8), s.between(0.4, 0.7)
 	m := s.measure(t, 1, append(drafting, fmt.Sprintf("engine.speculative.acceptance=[%v, %v, %v]", first, second, third))...)
 	m.chunk = 1 + first*(1+second*(1+third))
@@ -87,45 +87,45 @@ type disturbance struct {
 	cause   string
 	applies func(form) bool
 	// make returns the measurement, and what the user adds to the description.
-	make func(*testing.T, *site) (*measurement, []string)
+	make func(*testing.T, *site) (*benchmarkRun, []string)
 }
 
 func always(form) bool    { return true }
 func isTimed(f form) bool { return f.timed }
 
 var disturbances = []disturbance{
-	{"none", "", always, func(t *testing.T, s *site) (*measurement, []string) { return s.measure(t, 1), nil }},
-	{"reported hits", "", func(f form) bool { return f.statesCached }, func(t *testing.T, s *site) (*measurement, []string) {
+	{"none", "", always, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.measure(t, 1), nil }},
+	{"reported hits", "", func(f form) bool { return f.statesCached }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m, _ := s.withHits(t)
 		m.reportsCached = true
 		return m, nil
 	}},
-	{"stated prefix", "", always, func(t *testing.T, s *site) (*measurement, []string) {
+	{"stated prefix", "", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m, prefix := s.withHits(t)
 		return m, []string{fmt.Sprint("trace.shared_prefix=", prefix)}
 	}},
-	{"prefix of the data set", "", func(f form) bool { return f.statesPrefix }, func(t *testing.T, s *site) (*measurement, []string) {
+	{"prefix of the data set", "", func(f form) bool { return f.statesPrefix }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m, prefix := s.withHits(t)
 		m.prefix = prefix
 		return m, nil
 	}},
-	{"hidden hits", "prefix cache|cache hits", always, func(t *testing.T, s *site) (*measurement, []string) {
+	{"hidden hits", "prefix cache|cache hits", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		share := s.between(0.85, 1) // as when a benchmark sends its prompts again
 		for i := range s.load.requests {
 			s.load.requests[i].cached = int(share * float64(s.load.requests[i].input-1))
 		}
 		return s.measure(t, 1), nil
 	}},
-	{"described drafts", "", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*measurement, []string) {
+	{"described drafts", "", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m := s.withDrafts(t)
 		m.accepted = m.chunk
 		return m, drafting
 	}},
-	{"drafts at an unknown rate", "draft tokens were accepted", always, func(t *testing.T, s *site) (*measurement, []string) { return s.withDrafts(t), drafting }},
+	{"drafts at an unknown rate", "draft tokens were accepted", always, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.withDrafts(t), drafting }},
 	// A log has nothing that tells drafts from faster passes behind a slower gateway.
-	{"hidden drafts", "speculative decoding", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*measurement, []string) { return s.withDrafts(t), nil }},
+	{"hidden drafts", "speculative decoding", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.withDrafts(t), nil }},
 	// A median cannot show a warm-up that takes most of a benchmark.
-	{"warm-up", "warm-up", always, func(t *testing.T, s *site) (*measurement, []string) {
+	{"warm-up", "warm-up", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m, slow := s.measure(t, 1), s.measure(t, s.between(1.2, 1.6))
 		share := s.between(0.05, 0.7)
 		if !s.timed {
@@ -136,7 +136,7 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"rounded times", "clock", isTimed, func(t *testing.T, s *site) (*measurement, []string) {
+	{"rounded times", "clock", isTimed, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m, stepMs := s.measure(t, 1), math.Pow10(1+s.IntN(3))
 		cut := func(ms float64) float64 { return stepMs * math.Floor(ms/stepMs) }
 		moments := s.IntN(2) == 0
@@ -149,7 +149,7 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"stalls", "stall", always, func(t *testing.T, s *site) (*measurement, []string) {
+	{"stalls", "stall", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m := s.measure(t, 1)
 		for range 1 + s.IntN(2) {
 			atMs, lastsMs := s.between(0, m.requests[len(m.requests)-1].atMs), s.between(500, 3000)
@@ -165,7 +165,7 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"duplicate export", "duplicate", always, func(t *testing.T, s *site) (*measurement, []string) {
+	{"duplicate export", "duplicate", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
 		m := s.measure(t, 1)
 		m.copies = 2
 		return m, nil

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -31,9 +31,9 @@ type realRun struct {
 }
 
 func realRuns(t *testing.T) map[benchmark]*realRun {
-	dir := outside.Folder(outside.BenchmarksVariable)
+	dir := externaldata.Folder(externaldata.BenchmarksVariable)
 	if dir == "" || testing.Short() {
-		t.Skipf("needs bench-requests.csv.gz in %s, and no -short", outside.BenchmarksVariable)
+		t.Skipf("needs bench-requests.csv.gz in %s, and no -short", externaldata.BenchmarksVariable)
 	}
 	text, err := textfile.ReadFile(filepath.Join(dir, "bench-requests.csv.gz"))
 	if err != nil {
@@ -188,9 +188,9 @@ func TestRealServersThatAreDescribedWronglyAreRefused(t *testing.T) {
 }
 
 func TestTheQueueOfOverloadedRealServersIsReproduced(t *testing.T) {
-	dir := outside.Folder(outside.TracesVariable)
+	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" || testing.Short() {
-		t.Skipf("needs LLMServingSim's runs in %s, and no -short", outside.TracesVariable)
+		t.Skipf("needs LLMServingSim's runs in %s, and no -short", externaldata.TracesVariable)
 	}
 	path := filepath.Join(dir, "vllm-measured", "rtx4090-llama-3.1-8b.requests.jsonl")
 	set := []string{"latency.gpu=rtx-4090", "latency.model_name=llama-3.1-8b",

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -17,12 +17,12 @@ type Replays struct {
 	Fitted  []string // their folders
 	HeldOut string   // the folder of the one that only checks the fit
 	IDs     bool     // the prompts were token ids, and not text
-	Random  bool     // as [measured.Load].RandomTokens
+	Random  bool     // as [measurement.Load].RandomTokens
 }
 
 // PrepareReplays is [PrepareCorrection] for the runs of a measurement.
 func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
-	c, err := PrepareCorrection(base, append(slices.Clone(r.Fitted), r.HeldOut), measured.Pace{})
+	c, err := PrepareCorrection(base, append(slices.Clone(r.Fitted), r.HeldOut), measurement.Pace{})
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 }
 
 // predict simulates loads that were not fitted, without and with the correction. The card gets their errors.
-func (f *fitter) predict(ctx context.Context, loads []*measured.Load, card *fit.Card) (points []fit.PointCard, err error) {
+func (f *fitter) predict(ctx context.Context, loads []*measurement.Load, card *fit.Card) (points []fit.PointCard, err error) {
 	before, err := f.run(ctx, loads, onlyFactor(1))
 	if err != nil {
 		return nil, err

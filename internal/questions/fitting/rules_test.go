@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -31,14 +31,14 @@ func serversOf(t *testing.T, set ...string) *servers {
 	return s
 }
 
-func times(ttftMs, tpotMs float64) measured.Times {
-	return measured.Times{TTFTMs: ttftMs, TPOTMs: tpotMs, E2EMs: math.NaN()}
+func times(ttftMs, tpotMs float64) measurement.Times {
+	return measurement.Times{TTFTMs: ttftMs, TPOTMs: tpotMs, E2EMs: math.NaN()}
 }
 
 // exactFit returns a fit of a summary whose TTFT of 100 ms and TPOT of 10 ms are simulated exactly.
 func exactFit(s *servers) *fitter {
-	l := &measured.Load{Name: "log", Medians: times(100, 10), Compared: 100, Cached: math.NaN()}
-	return &fitter{servers: s, loads: []*measured.Load{l}, at: onlyFactor(1), current: []simulated{{medians: l.Medians}}}
+	l := &measurement.Load{Name: "log", Medians: times(100, 10), Compared: 100, Cached: math.NaN()}
+	return &fitter{servers: s, loads: []*measurement.Load{l}, at: onlyFactor(1), current: []simulated{{medians: l.Medians}}}
 }
 
 // pairsOf gives a fit 60 requests, of which each has a measured and a simulated time.
@@ -69,7 +69,7 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 	s.base = s.base.Without("latency") // so that no nearby description is simulated
 	for i, c := range []struct {
 		factor           float64
-		change           func(*fitter, *measured.Load)
+		change           func(*fitter, *measurement.Load)
 		finding, refusal string
 	}{
 		{1.4, nil, "", ""},
@@ -77,30 +77,30 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{0.6, nil, "Few servers are this far off. ", ""},
 		{0.5, nil, "Few servers are this far off. ", ""},
 		{3, nil, "Few servers are this far off. ", ""},
-		{2, func(f *fitter, _ *measured.Load) { f.inRange = true }, "", ""},
-		{2.02, func(f *fitter, _ *measured.Load) { f.inRange = true }, "Few servers are this far off. ", ""},
+		{2, func(f *fitter, _ *measurement.Load) { f.inRange = true }, "", ""},
+		{2.02, func(f *fitter, _ *measurement.Load) { f.inRange = true }, "Few servers are this far off. ", ""},
 		{0.49, nil, "", "take 0.49 times"},
 		{3.05, nil, "", "take 3.05 times as long as predicted, so the stated configuration*speedup=0.98"},
 		{16, nil, "", "take at least 16.00 times"},
 		{1.0 / 16, nil, "", "take at most 0.06 times"},
-		{0.6, func(_ *fitter, l *measured.Load) { l.Cached = 0.5 }, "reuse_differs*50 % of the prompt", ""},
-		{0.4, func(_ *fitter, l *measured.Load) { l.Cached = 0.5 }, "reuse_differs", "the prompts hit the prefix cache"},
-		{1.5, func(_ *fitter, l *measured.Load) { l.Cached = 0.5 }, "Few servers", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Compared = 20 }, "", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Compared = 19 }, "only 19 requests", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Doubt.Text = "odd" }, "In log, odd.", ""},
-		{4, func(_ *fitter, l *measured.Load) { l.Doubt.Text = "odd" }, "", "log: odd"},
-		{4, func(_ *fitter, l *measured.Load) { l.Doubt = measured.Doubt{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
-		{1, func(f *fitter, _ *measured.Load) { f.current[0].medians.TPOTMs = 11.4 }, "", ""},
-		{1, func(f *fitter, _ *measured.Load) { f.current[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
-		{1, func(f *fitter, _ *measured.Load) { f.current[0].medians.TPOTMs, f.at.terms[0] = 12, 1.1 }, "", "with the best curve"},
-		{1.1, func(f *fitter, _ *measured.Load) { f.at.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Duplicates = 10 }, "", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Duplicates = 11 }, "11 of the 100 requests", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Duplicates, l.Doubt.Coarse = 11, true }, "", ""},
-		{1, func(_ *fitter, l *measured.Load) { l.Medians.TPOTMs = math.NaN() }, "has only the TTFT", ""},
-		{1, func(f *fitter, _ *measured.Load) { f.current[0].medians.TTFTMs = 71 }, "", ""},
-		{1, func(f *fitter, _ *measured.Load) { f.current[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
+		{0.6, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "reuse_differs*50 % of the prompt", ""},
+		{0.4, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "reuse_differs", "the prompts hit the prefix cache"},
+		{1.5, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "Few servers", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Compared = 20 }, "", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Compared = 19 }, "only 19 requests", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "In log, odd.", ""},
+		{4, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "", "log: odd"},
+		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.Doubt{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 11.4 }, "", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs, f.at.terms[0] = 12, 1.1 }, "", "with the best curve"},
+		{1.1, func(f *fitter, _ *measurement.Load) { f.at.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }, "", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 11 }, "11 of the 100 requests", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates, l.Doubt.Coarse = 11, true }, "", ""},
+		{1, func(_ *fitter, l *measurement.Load) { l.Medians.TPOTMs = math.NaN() }, "has only the TTFT", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TTFTMs = 71 }, "", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
 	} {
 		f := exactFit(s)
 		f.at.factor = c.factor
@@ -153,15 +153,15 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 	}
 	for i, c := range []struct {
 		servers *servers
-		change  func(*measured.Load)
+		change  func(*measurement.Load)
 		want    string
 	}{
-		{s, func(*measured.Load) {}, "served faster than its TPOT suggests"},
-		{s, func(l *measured.Load) { l.Cached = 0 }, "served faster"},
-		{s, func(l *measured.Load) { l.Cached = 0.1 }, ""},
-		{s, func(l *measured.Load) { l.Shares = true }, ""},
-		{s, func(l *measured.Load) { l.Medians.TPOTMs = 0 }, ""},
-		{serversOf(t, "engine.enable_prefix_caching=false"), func(*measured.Load) {}, ""},
+		{s, func(*measurement.Load) {}, "served faster than its TPOT suggests"},
+		{s, func(l *measurement.Load) { l.Cached = 0 }, "served faster"},
+		{s, func(l *measurement.Load) { l.Cached = 0.1 }, ""},
+		{s, func(l *measurement.Load) { l.Shares = true }, ""},
+		{s, func(l *measurement.Load) { l.Medians.TPOTMs = 0 }, ""},
+		{serversOf(t, "engine.enable_prefix_caching=false"), func(*measurement.Load) {}, ""},
 	} {
 		f := exactFit(c.servers)
 		f.loads[0].Medians.TTFTMs = 50
@@ -236,18 +236,18 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 
 func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 	s := serversOf(t, withDrafts("engine.tensor_parallel_size=2", "engine.dp_size=2", "cluster.num_instances=3", "engine.max_num_seqs=8")...)
-	reported := func(page string) measured.Load {
-		return measured.Load{Server: serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})}
+	reported := func(page string) measurement.Load {
+		return measurement.Load{Server: serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})}
 	}
-	vllm := func(arguments string) measured.Load {
+	vllm := func(arguments string) measurement.Load {
 		return reported(`{"vllm_config": {"model_config": {` + arguments + `}}}`)
 	}
 	for i, c := range []struct {
-		load measured.Load
+		load measurement.Load
 		want string
 	}{
-		{measured.Load{}, ""},
-		{measured.Load{Server: vllm(`"model": "llama-3.1-8b", "tensor_parallel_size": 2`).Server, Drafts: measured.Drafts{Tokens: 2}}, ""},
+		{measurement.Load{}, ""},
+		{measurement.Load{Server: vllm(`"model": "llama-3.1-8b", "tensor_parallel_size": 2`).Server, Drafts: measurement.Drafts{Tokens: 2}}, ""},
 		{vllm(`"model": "mine", "max_num_seqs": 8`), ""},
 		{vllm(`"max_num_seqs": 9`), "engine.max_num_seqs 9, but the configuration has 8"},
 		{vllm(`"tensor_parallel_size": 1`), "--tp 1, but the configuration has 2"},
@@ -256,7 +256,7 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 		{vllm(`"data_parallel_size": 7`), "--instances 7, but the configuration has 3"},
 		{reported(`{"prefill": [{}], "decode": [{}]}`), "prefill and decode workers"},
 		{vllm(`"model": "qwen3-32b"`), "--model qwen3-32b"},
-		{measured.Load{Drafts: measured.Drafts{Tokens: 3}}, "num_speculative_tokens 3"},
+		{measurement.Load{Drafts: measurement.Drafts{Tokens: 3}}, "num_speculative_tokens 3"},
 	} {
 		var found metrics.Findings
 		s.compareServer(&c.load, &found)
@@ -289,20 +289,20 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 	stated := serversOf(t, withDrafts("engine.speculative.acceptance=[0.9,0.9]")...)
 	for i, c := range []struct {
 		servers                 *servers
-		drafts                  measured.Drafts
+		drafts                  measurement.Drafts
 		refusal, finding, rates string
 	}{
-		{none, measured.Drafts{ChunkTokens: 1.2}, "", "", ""},
-		{none, measured.Drafts{ChunkTokens: 1.3}, "", "came 1.3 at a time", ""},
-		{none, measured.Drafts{Used: true}, "was measured with speculative decoding", "", ""},
-		{guessed, measured.Drafts{Used: true, ChunkTokens: 1.2}, "", "does not say how many", "[]"},
-		{guessed, measured.Drafts{ChunkTokens: 1.75}, "", "got 1.75 tokens", "[0.50 0.50]"},
-		{guessed, measured.Drafts{AcceptanceLength: 3, ChunkTokens: 1.75}, "", "got 3.00 tokens", "[1.00 1.00]"},
-		{stated, measured.Drafts{ChunkTokens: 1.75}, "", "", "[0.90 0.90]"},
-		{stated, measured.Drafts{AcceptanceLength: 1.75}, "", "", "[0.50 0.50]"},
-		{stated, measured.Drafts{AcceptanceLength: 3.1}, "more than 2 draft tokens", "", "[1.00 1.00]"},
+		{none, measurement.Drafts{ChunkTokens: 1.2}, "", "", ""},
+		{none, measurement.Drafts{ChunkTokens: 1.3}, "", "came 1.3 at a time", ""},
+		{none, measurement.Drafts{Used: true}, "was measured with speculative decoding", "", ""},
+		{guessed, measurement.Drafts{Used: true, ChunkTokens: 1.2}, "", "does not say how many", "[]"},
+		{guessed, measurement.Drafts{ChunkTokens: 1.75}, "", "got 1.75 tokens", "[0.50 0.50]"},
+		{guessed, measurement.Drafts{AcceptanceLength: 3, ChunkTokens: 1.75}, "", "got 3.00 tokens", "[1.00 1.00]"},
+		{stated, measurement.Drafts{ChunkTokens: 1.75}, "", "", "[0.90 0.90]"},
+		{stated, measurement.Drafts{AcceptanceLength: 1.75}, "", "", "[0.50 0.50]"},
+		{stated, measurement.Drafts{AcceptanceLength: 3.1}, "more than 2 draft tokens", "", "[1.00 1.00]"},
 	} {
-		l := &measured.Load{Drafts: c.drafts}
+		l := &measurement.Load{Drafts: c.drafts}
 		want.Says(t, i, c.servers.checkDrafts(l), c.refusal)
 		var found metrics.Findings
 		c.servers.judgeDrafts(l, &found)
@@ -314,11 +314,11 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 }
 
 func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
-	whole, total := measured.Times{TTFTMs: 1, TPOTMs: 1, E2EMs: 2}, measured.Times{E2EMs: 2}
-	for name, list := range map[string][]measured.Times{
+	whole, total := measurement.Times{TTFTMs: 1, TPOTMs: 1, E2EMs: 2}, measurement.Times{E2EMs: 2}
+	for name, list := range map[string][]measurement.Times{
 		tpot.name: {whole, total, total, total}, e2e.name: {whole, total, total, total, total}, ttft.name: {whole, {}, {}, {}, {}},
 	} {
-		want.Same(t, len(list), primaryMetric(&measured.Load{Times: list, Medians: whole}).name, name)
+		want.Same(t, len(list), primaryMetric(&measurement.Load{Times: list, Medians: whole}).name, name)
 	}
 }
 
@@ -352,7 +352,7 @@ func TestWhatRequestsWithoutImagesLackTooIsNoTimeOfImages(t *testing.T) {
 	}
 	want.Near(t, "the wait for others", imageWaitMs(&metrics.Row{Images: &metrics.Images{QueueMs: 9, HostMs: 2}}), 7)
 	s.plan.Pools[0].ImageTokens = 100
-	want.Same(t, "three images", s.statedImages(&config.Trace{Images: new(3)}), measured.Images{Count: 3, Tokens: 300})
+	want.Same(t, "three images", s.statedImages(&config.Trace{Images: new(3)}), measurement.Images{Count: 3, Tokens: 300})
 }
 
 func TestACardHoldsTheFitInItsUnits(t *testing.T) {
@@ -406,8 +406,8 @@ func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 	want.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.front().IDMs)
 
 	const moe = "latency.model_name=qwen3-30b-a3b"
-	random := &measured.Load{RandomTokens: true}
-	want.Same(t, "only experts without a stated routing", fmt.Sprint(serversOf(t, moe).routesAtRandom(random), serversOf(t, moe).routesAtRandom(&measured.Load{}),
+	random := &measurement.Load{RandomTokens: true}
+	want.Same(t, "only experts without a stated routing", fmt.Sprint(serversOf(t, moe).routesAtRandom(random), serversOf(t, moe).routesAtRandom(&measurement.Load{}),
 		s.routesAtRandom(random), serversOf(t, moe, "latency.routing=uniform").routesAtRandom(random)), "true false false false")
 }
 
@@ -450,14 +450,14 @@ func TestAFileIsOpenedWithoutASharedPrefixOnlyIfItIsABenchmarks(t *testing.T) {
 func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 	s := serversOf(t, "latency.request_us=0") // so that only the loads are judged
 	for i, c := range []struct {
-		measured        measured.Times
+		measured        measurement.Times
 		rebuilt, queued bool
 		simulatedMs     float64
 		want            bool
 	}{
 		{times(1000, 10), true, false, 1000, true}, {times(1000, 10), false, true, 2000, true}, {times(1000, 10), true, true, 1000, false},
 		{times(1000, 10), false, false, 1290, true}, {times(1000, 10), false, false, 1310, false},
-		{times(math.NaN(), 10), false, false, 1000, false}, {measured.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
+		{times(math.NaN(), 10), false, false, 1000, false}, {measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
 	} {
 		f := exactFit(s)
 		f.withTTFT = []bool{false}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -136,7 +136,7 @@ func (s *servers) front() latency.Front {
 
 // routesAtRandom reports whether a load is simulated with the experts that random token ids choose. With those of
 // text, a heavy load is 4 to 6 % slower, which a fit would take for a faster server.
-func (s *servers) routesAtRandom(l *measured.Load) bool {
+func (s *servers) routesAtRandom(l *measurement.Load) bool {
 	pool := &s.plan.Pools[0]
 	return l.RandomTokens && pool.Sharded.Model.MoE() && pool.Latency.Routing == "" && pool.Latency.Experts == nil
 }
@@ -191,9 +191,9 @@ func modelWith(p *run.Pool, t terms.Terms) (latency.Model, error) {
 
 // simulated is what a simulation gives for the compared requests of a load.
 type simulated struct {
-	times   []measured.Times
+	times   []measurement.Times
 	pairs   []pair
-	medians measured.Times
+	medians measurement.Times
 	cached  float64 // share of the prompt tokens
 	// The medians of the time in the engine's queue, and in front of the engine.
 	queueMs, frontMs float64
@@ -207,7 +207,7 @@ type simulated struct {
 
 // pair holds the measured and the simulated times of a request.
 type pair struct {
-	measured, simulated measured.Times
+	measured, simulated measurement.Times
 	arrivalMs           float64
 	inputTokens         int32
 	images              bool
@@ -217,7 +217,7 @@ type pair struct {
 func (s *simulated) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
 // run simulates each load with a correction.
-func (s *servers) run(ctx context.Context, loads []*measured.Load, k parameters) ([]simulated, error) {
+func (s *servers) run(ctx context.Context, loads []*measurement.Load, k parameters) ([]simulated, error) {
 	all := make([]simulated, len(loads))
 	for i, l := range loads {
 		plan, err := s.corrected(k, s.routesAtRandom(l))
@@ -234,7 +234,7 @@ func (s *servers) run(ctx context.Context, loads []*measured.Load, k parameters)
 
 // runLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
 // cannot be right, and that is an error.
-func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) (result simulated, err error) {
+func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measurement.Load) (result simulated, err error) {
 	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
 	if l.Instances > 0 {
 		one := plan.Pools[0]
@@ -245,7 +245,7 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 	firstMs, lastMs := math.Inf(1), 0.0
 	var cached, prompt float64
 	var lost error
-	var span measured.Span
+	var span measurement.Span
 	observe := func(r *metrics.Row) {
 		times, compared := l.Compares(r.Request)
 		switch {
@@ -278,7 +278,7 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 		}
 		plan.Seed++
 		result.outputRate += span.OutputRate() / float64(len(l.Parts))
-		span = measured.Span{}
+		span = measurement.Span{}
 		result.spanMs += max(0, lastMs-firstMs)
 		firstMs = math.Inf(1)
 		lastMs = 0

@@ -3,8 +3,8 @@ package fitting
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/base/elementary"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -44,10 +44,10 @@ func expect(value, expected, low, high float64) *Expectation {
 func (e *Expectation) is(p Position) bool { return e != nil && e.Position == p }
 
 // Speed says whether servers were as fast as expected under one load. The latencies are in ms, and of
-// the [measured.Load.Statistic].
+// the [measurement.Load.Statistic].
 type Speed struct {
-	Load *measured.Load `json:"-"`
-	Name string         `json:"name"`
+	Load *measurement.Load `json:"-"`
+	Name string            `json:"name"`
 	// Normal is set if the primary latency is within its range, and no other figure is far outside its own: none of
 	// Queued, Stalled, [Speed.Outran] and [Speed.Early] holds.
 	Normal bool `json:"normal"`
@@ -56,7 +56,7 @@ type Speed struct {
 	// Stalled is set if the run lasted far longer than its load and its latencies explain.
 	Stalled bool `json:"stalled,omitempty"`
 	// Overload is set if more requests were sent than served, however fast the servers were.
-	Overload *measured.Overload `json:"overload,omitempty"`
+	Overload *measurement.Overload `json:"overload,omitempty"`
 
 	TTFT       *Expectation `json:"ttft_ms"`
 	TPOT       *Expectation `json:"tpot_ms"`
@@ -142,7 +142,7 @@ func (s *Speed) allowForTail() {
 	if !isUneven || e == nil || s.TPOT == nil || s.Stalled {
 		return
 	}
-	tailS := max(0, elementary.Ln(s.Decoding())-1) * f.OutputTokens * s.TPOT.Expected / 1000
+	tailS := max(0, portablemath.Ln(s.Decoding())-1) * f.OutputTokens * s.TPOT.Expected / 1000
 	tokens := float64(f.Completed) * f.OutputTokens
 	s.Throughput = expect(e.Measured, e.Expected, tokens/(tokens/e.Low+tailS), e.High)
 }

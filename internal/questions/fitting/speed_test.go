@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
 
 // The expected request waits 20 ms and then takes 10 ms for each of 1,000 tokens.
@@ -24,14 +24,14 @@ func TestAnyFigureFarOutsideItsRangeOverrulesTheTPOT(t *testing.T) {
 		{name: "most failed", ttftMs: 20, tpotMs: 10, throughput: 200, failed: 400, normal: true},
 		{name: "a larger batch", ttftMs: 20, tpotMs: 10, throughput: 3000},
 	} {
-		s := Speed{Load: &measured.Load{Figures: measured.Figures{Completed: 100, Failed: c.failed, OutputTokens: 1000}},
+		s := Speed{Load: &measurement.Load{Figures: measurement.Figures{Completed: 100, Failed: c.failed, OutputTokens: 1000}},
 			TTFT: expect(c.ttftMs, 20, 8, 30), TPOT: expect(c.tpotMs, 10, 7, 12), Throughput: expect(c.throughput, 1000, 800, 1400)}
 		s.judge(20)
 		if s.Normal != c.normal || s.Queued != c.queued || s.Stalled != c.stalled {
 			t.Errorf("%s: normal %v, queued %v, stalled %v", c.name, s.Normal, s.Queued, s.Stalled)
 		}
 	}
-	s := Speed{Load: &measured.Load{}, TTFT: expect(40, 900, 350, 1400), TPOT: expect(10, 10, 7, 12)}
+	s := Speed{Load: &measurement.Load{}, TTFT: expect(40, 900, 350, 1400), TPOT: expect(10, 10, 7, 12)}
 	s.judge(900)
 	if s.Normal || !s.Early() {
 		t.Error("a TTFT of 40 ms is normal where 900 ms are expected")
@@ -44,7 +44,7 @@ func TestTheRangeOfThroughputAllowsForTheLongestOfUnevenOutputs(t *testing.T) {
 		meanOutput, low float64
 		position        Position
 	}{{meanOutput: 500, low: 1100, position: Below}, {meanOutput: 500.1, low: 917, position: Within}} {
-		l := &measured.Load{Medians: measured.Times{TPOTMs: 20}, Figures: measured.Figures{Completed: 220, OutputTokens: c.meanOutput, OutputRate: 1000}}
+		l := &measurement.Load{Medians: measurement.Times{TPOTMs: 20}, Figures: measurement.Figures{Completed: 220, OutputTokens: c.meanOutput, OutputRate: 1000}}
 		s := Speed{Load: l, TPOT: expect(20, 20, 14, 24), Throughput: expect(1000, 1300, 1100, 1500)}
 		s.allowForTail()
 		if math.Round(s.Throughput.Low) != c.low || s.Throughput.Position != c.position {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -29,11 +29,11 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, 2))
-			m := measurement{copies: 1}
+			m := benchmarkRun{copies: 1}
 			for range c.requests {
 				m.requests = append(m.requests, logged{input: 1000, output: 200 + random.IntN(c.spread+1)})
 			}
-			var span measured.Span
+			var span measurement.Span
 			times := simulate(t, logOf(t, m.requests), func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) },
 				small("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")...).Summary.Latencies
 			summary := object{"completed": c.requests, "max_concurrency": 8, "total_input_tokens": c.requests * 1000,
@@ -76,7 +76,7 @@ type planted struct {
 }
 
 func (p planted) summary(t *testing.T) object {
-	s := site{Rand: rand.New(rand.NewPCG(p.seed, 2)), factor: 1, requestMs: p.requestMs, load: measurement{clients: p.clients, rate: p.rate}}
+	s := site{Rand: rand.New(rand.NewPCG(p.seed, 2)), factor: 1, requestMs: p.requestMs, load: benchmarkRun{clients: p.clients, rate: p.rate}}
 	atMs := 0.0
 	for range p.requests {
 		if p.rate > 0 {
@@ -85,7 +85,7 @@ func (p planted) summary(t *testing.T) object {
 		s.load.requests = append(s.load.requests, logged{atMs: atMs, input: p.input, output: 200 + s.IntN(p.spread+1)})
 	}
 	m := s.measure(t, 1)
-	var span measured.Span
+	var span measurement.Span
 	for _, q := range m.requests {
 		span.Add(q.atMs, q.atMs+q.e2eMs, int32(q.output))
 	}
@@ -121,7 +121,7 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 			for _, l := range c.loads {
 				summaries = append(summaries, l.summary(t))
 			}
-			m := measurement{copies: 1}
+			m := benchmarkRun{copies: 1}
 			o := mustCorrect(t, m.lines(t, summaries...), small())
 			got := o.Card.Requests.Knobs[1]
 			wantMs := got.Prior * requestUnitMs
@@ -139,8 +139,8 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 }
 
 func TestASmallerBatchThanDescribedIsToldByItsThroughput(t *testing.T) {
-	m := &measurement{requests: served(t, 200, 100, small("engine.max_num_seqs=4")), rate: 100, copies: 1}
-	var span measured.Span
+	m := &benchmarkRun{requests: served(t, 200, 100, small("engine.max_num_seqs=4")), rate: 100, copies: 1}
+	var span measurement.Span
 	for _, q := range m.requests {
 		span.Add(q.atMs, q.atMs+q.e2eMs, int32(q.output))
 	}
@@ -164,7 +164,7 @@ func TestAStreamIntervalIsNoSpeculativeDecoding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		check, err := CheckSpeed(t.Context(), base, []string{path}, measured.Pace{})
+		check, err := CheckSpeed(t.Context(), base, []string{path}, measurement.Pace{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -185,8 +185,8 @@ func TestTheChanceOfAClosedLoopIsNoCacheHit(t *testing.T) {
 		{clients: 8, simulatedMs: 125, requestMs: 50, tooFast: true},
 		{clients: 8, simulatedMs: 115, requestMs: 10, tooFast: true},
 	} {
-		l := &measured.Load{Rebuilt: true, Pace: measured.Pace{Concurrency: c.clients}, Medians: measured.Times{TTFTMs: 100}}
-		f := &fitter{loads: []*measured.Load{l}, at: onlyFactor(0.9).withFront(c.requestMs, 0), current: []simulated{{medians: measured.Times{TTFTMs: c.simulatedMs}}}}
+		l := &measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: c.clients}, Medians: measurement.Times{TTFTMs: 100}}
+		f := &fitter{loads: []*measurement.Load{l}, at: onlyFactor(0.9).withFront(c.requestMs, 0), current: []simulated{{medians: measurement.Times{TTFTMs: c.simulatedMs}}}}
 		if f.promptsTooFast(0) != c.tooFast {
 			t.Errorf("%+v", c)
 		}

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/base/elementary"
 	"github.com/reprise-sim/reprise/internal/base/linear"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
 
 // The standard deviations of a fit of the terms. All but the last are of logarithms.
@@ -47,7 +47,7 @@ func (r residual) weigh(noise float64) (loss, weight float64) {
 	}
 	square := r.value * r.value / variance
 	if r.longTailed {
-		return float64(5 * elementary.Ln(1+float64(square/4))), 5 / (4 + square) / variance
+		return float64(5 * portablemath.Ln(1+float64(square/4))), 5 / (4 + square) / variance
 	}
 	return square, 1 / variance
 }
@@ -153,7 +153,7 @@ func (c *curveFit) estimate(ctx context.Context, x point) (estimate, error) {
 		x[i] = min(max(x[i], c.lowest[i]), c.highest[i])
 	}
 	k := c.start
-	k.terms = terms.Terms{elementary.Exp(x[terms.Base]), elementary.Exp(x[terms.Decodes]), elementary.Exp(x[terms.Prompts])}
+	k.terms = terms.Terms{portablemath.Exp(x[terms.Base]), portablemath.Exp(x[terms.Decodes]), portablemath.Exp(x[terms.Prompts])}
 	if c.lowest[requestAt] < c.highest[requestAt] {
 		k = k.withFront(max(0, c.requestMs+float64(x[requestAt]*requestApartMs)), cmp.Or(k.tokenUs, 1000*c.front().TokenMs))
 	}
@@ -178,13 +178,13 @@ func (c *curveFit) estimate(ctx context.Context, x point) (estimate, error) {
 // jumps when one of them meets another prompt, so a load that lists them is compared by trimmed means.
 func (c *curveFit) logRatio(i int, of metric) float64 {
 	if c.loads[i].Times == nil {
-		return elementary.Ln(c.ratio(i, of))
+		return portablemath.Ln(c.ratio(i, of))
 	}
 	return trimmedLog(c.loads[i].Times, of) - trimmedLog(c.current[i].times, of)
 }
 
 // trimmedLog returns the mean logarithm of a time, without the lowest and the highest tenth.
-func trimmedLog(list []measured.Times, of metric) (mean float64) {
+func trimmedLog(list []measurement.Times, of metric) (mean float64) {
 	var known []float64
 	for _, t := range list {
 		if ms := of.of(t); ms > 0 {
@@ -194,7 +194,7 @@ func trimmedLog(list []measured.Times, of metric) (mean float64) {
 	slices.Sort(known)
 	known = known[len(known)/10 : len(known)-len(known)/10]
 	for _, ms := range known {
-		mean += elementary.Ln(ms) / float64(len(known))
+		mean += portablemath.Ln(ms) / float64(len(known))
 	}
 	return mean
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/models/terms"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -33,7 +33,7 @@ func correctAll(t *testing.T, set []string, paths ...string) *Outcome {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := PrepareCorrection(base, paths, measured.Pace{})
+	c, err := PrepareCorrection(base, paths, measurement.Pace{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -69,9 +69,9 @@ func loadName(name string, load runs.Load) string {
 }
 
 // summarize says what a benchmark's summary shows by itself.
-func summarize(m measured.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
+func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
 	const longPrefillMs = 5000 // without a description, a TTFT must be twice this to show a queue
-	if o := m.Overload(measured.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
+	if o := m.Overload(measurement.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
 		sentences = append(sentences, overloaded(o, ""))
 	}
 	sentences = append(sentences, fmt.Sprintf("%d of %s completed.", m.Completed, human.Plural(m.Completed+m.Failed, "request")))

@@ -9,13 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 func TestASummaryShowsItsMediansOrElseItsMeans(t *testing.T) {
-	m := measured.Figures{Completed: 100, Failed: 20, OutputTokens: 10, OutputRate: 20}
+	m := measurement.Figures{Completed: 100, Failed: 20, OutputTokens: 10, OutputRate: 20}
 	m.TTFT = metrics.Distribution{Median: 11_000, Mean: 1}
 	m.TPOT.Mean = 12
 	want := []string{"Overloaded: 9 requests a second were sent, and it serves 2.", "100 of 120 requests completed.", "The median TTFT is 11.0 s.", "The mean TPOT is 12.0 ms."}

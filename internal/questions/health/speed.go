@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -37,7 +37,7 @@ type Speed struct {
 }
 
 // OfSpeed holds measurements against the servers that base describes. pace is as in [fitting.CheckSpeed].
-func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measured.Pace, o diagnose.Options) (*Speed, error) {
+func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, o diagnose.Options) (*Speed, error) {
 	check, err := fitting.CheckSpeed(ctx, base, paths, pace)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func speedVerdict(c *fitting.Check) string {
 // speeds has the words of a verdict that follows an overload.
 var speeds = map[string]string{"Normal": "as fast as it should be", "Slow": "also slow", "Fast": "faster than expected"}
 
-func overloaded(o *measured.Overload, where string) string {
+func overloaded(o *measurement.Overload, where string) string {
 	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.", where, human.Short(o.Sent), human.Short(o.Served))
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/misses"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
@@ -24,7 +24,7 @@ func lying(position fitting.Position, measured, expected float64) *fitting.Expec
 
 // normal returns a run of 100 requests that has the expected TTFT of 1 s, TPOT of 10 ms and 500 tokens a second.
 func normal(name string) *fitting.Speed {
-	l := &measured.Load{Medians: measured.Times{TPOTMs: 10}, Figures: measured.Figures{Completed: 100, InputTokens: 64, OutputTokens: 11, OutputRate: 500}}
+	l := &measurement.Load{Medians: measurement.Times{TPOTMs: 10}, Figures: measurement.Figures{Completed: 100, InputTokens: 64, OutputTokens: 11, OutputRate: 500}}
 	return &fitting.Speed{Name: name, Load: l, Normal: true, TTFT: lying(fitting.Within, 1000, 1000), TPOT: lying(fitting.Within, 10, 10), Throughput: lying(fitting.Within, 500, 500)}
 }
 
@@ -49,7 +49,7 @@ func TestAVerdictNamesTheFigureThatDecidesIt(t *testing.T) {
 	const lasted = " times as long as its requests explain: a few of them stalled or were very long, or the client paused."
 	const decoded = ". On average, 5.0 requests were decoded at a time."
 	swamped := normal("c")
-	swamped.Overload = &measured.Overload{Sent: 9, Served: 4}
+	swamped.Overload = &measurement.Overload{Sent: 9, Served: 4}
 	for want, loads := range map[string][]*fitting.Speed{
 		"Normal: " + within + ".":                                                                                            {normal("a")},
 		"Normal: " + within + " in all 2 runs.":                                                                              {normal("a"), normal("b")},
@@ -122,11 +122,11 @@ func TestAnSLOGivesADiagnosisInPlaceOfTheLimits(t *testing.T) {
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: []string{"latency.gpu=h100", "latency.model_name=llama-3.1-8b"}})
 	expect.NoError(t, err)
 	for _, slo := range []*metrics.SLA{nil, {ITLMs: new(50.0)}} {
-		x, err := OfSpeed(t.Context(), base, []string{written(t, "result.json", summary)}, measured.Pace{}, diagnose.Options{Target: slo})
+		x, err := OfSpeed(t.Context(), base, []string{written(t, "result.json", summary)}, measurement.Pace{}, diagnose.Options{Target: slo})
 		expect.NoError(t, err)
 		expect.Says(t, "verdict", x.Text, "Normal: ")
 		expect.Same(t, slo, []bool{x.Limits == nil, x.Diagnosis != nil, x.SLO != nil, x.simulated != nil}, []bool{slo != nil, slo != nil, slo != nil, true})
 	}
-	_, err = OfSpeed(t.Context(), base, []string{"absent.json"}, measured.Pace{}, diagnose.Options{})
+	_, err = OfSpeed(t.Context(), base, []string{"absent.json"}, measurement.Pace{}, diagnose.Options{})
 	expect.Says(t, "no file", err, "absent.json")
 }

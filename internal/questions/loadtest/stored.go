@@ -17,7 +17,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -97,7 +97,7 @@ func later(dir string) (found string) {
 	last := written(dir)
 	whole, _ := filepath.Abs(dir) // if this fails, so does all else
 	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(whole) + "."}, {dir, ""}} {
-		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+draft.Unfinished(1)) + `(-\d+)?$`)
+		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.Unfinished(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
 		for _, e := range entries {
 			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) && written(other).After(last) {
@@ -164,7 +164,7 @@ func readRecord(dir string) (r record, err error) {
 }
 
 func (r *record) write(dir string) error {
-	return draft.WriteJSON(filepath.Join(dir, recordFile), r)
+	return atomicfile.WriteJSON(filepath.Join(dir, recordFile), r)
 }
 
 // RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.

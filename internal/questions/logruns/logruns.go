@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/record"
@@ -26,7 +26,7 @@ type Set struct {
 	Tool  rundir.Tool // is named as their writer
 	Whole bool        // the stages of a file stay one run
 
-	reader measured.Reader
+	reader measurement.Reader
 }
 
 // TempError says that no temporary folder could be made, which is no fault of the input.
@@ -75,7 +75,7 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 }
 
 // prefixHitRatio returns [runs.Run].PrefixHitRatio.
-func prefixHitRatio(s *measured.Source) (*float64, error) {
+func prefixHitRatio(s *measurement.Source) (*float64, error) {
 	if s.Trace == nil {
 		return nil, nil
 	}
@@ -111,11 +111,11 @@ func IsLog(path string) bool {
 	if _, err := runs.Find(path); err == nil {
 		return false
 	}
-	return !info.IsDir() || measured.ResultsIn(path) != nil
+	return !info.IsDir() || measurement.ResultsIn(path) != nil
 }
 
 // Sources reads a log or a result. If one of the other arguments is a run of it, it is read as in that run.
-func (l *Set) Sources(path string, others []string) ([]*measured.Source, error) {
+func (l *Set) Sources(path string, others []string) ([]*measurement.Source, error) {
 	settings, simulated := settingsOfItsRun(path, others)
 	l.reader.Stages = !l.Whole && !simulated
 	l.reader.Open = fitting.Opener(settings)
@@ -132,7 +132,7 @@ func (l *Set) Sources(path string, others []string) ([]*measured.Source, error) 
 }
 
 // Write returns the folder of a source's run.
-func (l *Set) Write(s *measured.Source) (string, error) {
+func (l *Set) Write(s *measurement.Source) (string, error) {
 	dir, err := l.reader.TempDir()
 	if err != nil {
 		return "", TempError{err}

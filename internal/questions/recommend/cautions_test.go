@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -82,7 +82,7 @@ func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 			Summary: fmt.Appendf(nil, `{%q: %v, %q: %v, "findings": [{"code": "overload"}, {"code": "common_start"}]}`, summarykey.P90E2EMs, 1000*c.callS, summarykey.NumRequests, c.calls),
 		}}
 		if c.assumed {
-			best.Point.Plan.Assumed = &assumed.Traffic{}
+			best.Point.Plan.Assumed = &frommeans.Traffic{}
 		}
 		expect.Says(t, i, wordsOf(cautions(s.Space(), best, c.confirmed)), c.want)
 	}
@@ -119,7 +119,7 @@ func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 
 func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 	s, _ := ranOn(t, serial(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
-	for want, load := range map[string]*metrics.Load{"attainment of only 10.0 %*give them a class": {}, assumed.SpreadAdvice.Text: {Assumed: &metrics.Assumed{}}} {
+	for want, load := range map[string]*metrics.Load{"attainment of only 10.0 %*give them a class": {}, frommeans.SpreadAdvice.Text: {Assumed: &metrics.Assumed{}}} {
 		score := study.Score{Attainment: new(0.95), LongPrompts: new(0.1), Load: load}
 		best := &search.Outcome{Trial: &study.Trial{Score: score, Summary: []byte(`{"num_requests": 1000}`)}}
 		expect.Says(t, "advice", wordsOf(longPrompts(s.Space().Scope(), best)), want)

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/workload"
@@ -160,7 +160,7 @@ func longPrompts(s *space.Scope, best *search.Outcome) (found metrics.Findings) 
 	if best.SacrificesLongPrompts(&s.Lab.Target) {
 		remedy := advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO.")
 		if best.Load != nil && best.Load.Assumed != nil {
-			remedy.Text = "If they matter, raise --attain. " + assumed.SpreadAdvice.Text
+			remedy.Text = "If they matter, raise --attain. " + frommeans.SpreadAdvice.Text
 		}
 		found.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
 			human.Count(float64(s.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), remedy)

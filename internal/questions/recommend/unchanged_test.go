@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency/predict"
 )
@@ -83,7 +83,7 @@ func leftOpen(d *manifest.Deployment) (ways [][]string) {
 func TestNothingVariedNothingChanged(t *testing.T) {
 	slow.Skip(t)
 	searched := 0
-	err := filepath.WalkDir(outside.Data(t, "manifests"), func(file string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(externaldata.Data(t, "manifests"), func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}

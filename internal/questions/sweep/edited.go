@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -77,7 +77,7 @@ func (f *Folder) keepEarlier(content map[string][]byte) error {
 		}
 		earlier := f.path(name + ".earlier")
 		if err == nil {
-			err = draft.WriteFile(earlier, text)
+			err = atomicfile.WriteFile(earlier, text)
 		}
 		if err != nil {
 			return err
@@ -109,7 +109,7 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 		written, _ := f.read(checksumFile)
 		before = string(written)
 	}
-	if err := draft.WriteFile(f.path(checksumFile), []byte(before+after)); err != nil {
+	if err := atomicfile.WriteFile(f.path(checksumFile), []byte(before+after)); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
@@ -119,5 +119,5 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 		// Whoever may read the script may run it. A file system without modes may refuse that.
 		_ = os.Chmod(f.path(study.LaunchFile), info.Mode()|info.Mode()&0o444>>2)
 	}
-	return draft.WriteFile(f.path(checksumFile), []byte(after))
+	return atomicfile.WriteFile(f.path(checksumFile), []byte(after))
 }

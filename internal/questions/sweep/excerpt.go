@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -35,11 +35,11 @@ func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
 	a.ImplyMode()
 	calls := float64(r.Calls) * min(1, *cmp.Or(a.Scale, new(1.0)))
 	limits := c.Limits
-	if t.Header().Format == assumed.Format { // the limit is the size of its job
+	if t.Header().Format == frommeans.Format { // the limit is the size of its job
 		calls = float64(*cmp.Or(limits.Requests, new(0)))
 		limits.Requests = nil
 	}
-	if n := limits.Requests; n != nil && !assumed.IsJob(&a) && float64(*n) >= float64(r.Calls)*math.Ceil(*cmp.Or(a.Scale, new(1.0))) {
+	if n := limits.Requests; n != nil && !frommeans.IsJob(&a) && float64(*n) >= float64(r.Calls)*math.Ceil(*cmp.Or(a.Scale, new(1.0))) {
 		limits.Requests = nil // it is never reached
 	}
 	isWhole := limits == workload.Limits{} && c.Metrics == metrics.Window{} && a.Profile == nil
@@ -48,7 +48,7 @@ func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
 	every := 0.0
 	switch {
 	case !l.Excerpts, !isWhole || !isOpenLoop || c.SLA == nil:
-	case assumed.IsJob(&a):
+	case frommeans.IsJob(&a):
 		if ms := cmp.Or(c.SLA.MakespanMs, c.SLA.E2EMs); ms != nil && c.SLA.OwnTargets() == nil {
 			every = *ms / jobExcerptMs
 		}
@@ -65,7 +65,7 @@ func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
 // ForExcerpt returns the configuration for [Lab.RunExcerpt]. A part of a batch job gets that part of the time.
 func ForExcerpt(b *config.Base, every int) *config.Base {
 	c := b.Written()
-	if every == 0 || !assumed.IsJob(&c.Arrival) {
+	if every == 0 || !frommeans.IsJob(&c.Arrival) {
 		return b
 	}
 	var shorter []keys.Assignment
@@ -144,7 +144,7 @@ func (l *Lab) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (
 func (l *Lab) excerpt(p *Point, every int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
 	first, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {
-		if assumed.IsJob(&p.Plan.Arrival) {
+		if frommeans.IsJob(&p.Plan.Arrival) {
 			return transform.JobExcerpt(p.trace, every)
 		}
 		return transform.NewExcerpt(p.trace, every, minuteMs*p.Plan.Arrival.Speedup)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
@@ -34,7 +34,7 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 		expect.Same(t, c, (&Lab{Excerpts: true}).Thinning(log, written), c.want)
 		expect.Same(t, "not asked for", new(Lab).Thinning(log, written), 0)
 	}
-	means := &tasks.Derived{Head: trace.Header{Format: assumed.Format}}
+	means := &tasks.Derived{Head: trace.Header{Format: frommeans.Format}}
 	expect.Same(t, "an assumed job", (&Lab{Excerpts: true}).Thinning(means, baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()), 5)
 }
 

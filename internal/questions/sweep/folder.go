@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/trial"
@@ -94,7 +94,7 @@ func (f *Folder) Write(content map[string][]byte) error {
 	writers := map[string]func(io.Writer) error{}
 	for name, text := range content {
 		if text != nil {
-			writers[name] = draft.Bytes(text)
+			writers[name] = atomicfile.Bytes(text)
 		}
 	}
 	if f == nil || !slices.Contains(f.names, study.LaunchFile) {
@@ -126,7 +126,7 @@ func (f *Folder) write(content map[string]func(io.Writer) error) error {
 		case content[name] == nil:
 			err = remove(name)
 		default:
-			err = draft.Write(f.path(name), content[name])
+			err = atomicfile.Write(f.path(name), content[name])
 		}
 	}
 	return err

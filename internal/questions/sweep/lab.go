@@ -12,10 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -37,10 +37,10 @@ type Lab struct {
 	// SlowerFactor, if above 0, makes a sweep repeat its loads with passes that take so many times as long.
 	SlowerFactor float64
 
-	traces   map[string]source // by their settings
-	rebuilt  []*rebuilt.Trace  // see [Folder.Keep]
-	digests  sync.Map          // see [Lab.once]
-	excerpts sync.Map          // see [Lab.excerpt]
+	traces   map[string]source    // by their settings
+	rebuilt  []*frommetrics.Trace // see [Folder.Keep]
+	digests  sync.Map             // see [Lab.once]
+	excerpts sync.Map             // see [Lab.excerpt]
 }
 
 // Point is a configuration that is ready to run. Its exported fields are part of a trial's [Lab.Digest].
@@ -122,7 +122,7 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 
 // RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
 func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
-	p.Today = p.Plan.Assumed == nil && measured.Comparable(p.trace, p.Plan.Arrival)
+	p.Today = p.Plan.Assumed == nil && measurement.Comparable(p.trace, p.Plan.Arrival)
 	return l.Run(ctx, p, false)
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
@@ -108,7 +108,7 @@ func (p *Point) InPools(key string, value func(*run.Pool) any) (set []keys.Assig
 
 const inBursts = "requests come in bursts"
 
-var bursts = []keys.Assignment{assign("arrival.process", "gamma"), assign("arrival.cv", assumed.BurstCV)}
+var bursts = []keys.Assignment{assign("arrival.process", "gamma"), assign("arrival.cv", frommeans.BurstCV)}
 
 // assumesPoisson reports whether the user has given a rate, but no process.
 func (p *Point) assumesPoisson() bool {
@@ -135,7 +135,7 @@ func harderTraffic(o *Opposite, p *Point) bool {
 	case p.assumesPoisson():
 		o.add(inBursts, "", bursts...)
 	case t.OpenSpread && t.Spread == 0: // a job or a benchmark gets the spread of other traffic, as far as its context allows
-		t.Spread = assumed.DefaultSpread
+		t.Spread = frommeans.DefaultSpread
 		if _, err := t.Sample(uint64(p.Plan.Seed)); err == nil && t.Spread > 0 {
 			o.add("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread), assign("trace.spread", t.Spread))
 		}
@@ -157,7 +157,7 @@ func easierTraffic(o *Opposite, p *Point) bool {
 	if t.Spread > 0 && p.allowsSpread(0) {
 		o.ease("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
 		o.code = "long_prompts"
-		if assumed.HasClients(&p.Plan.Arrival) { // equal requests that start together stay in step, and wait for each other
+		if frommeans.HasClients(&p.Plan.Arrival) { // equal requests that start together stay in step, and wait for each other
 			o.add("the clients start one after another, unlike a benchmark's", "")
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -25,7 +25,7 @@ func keptPath(dir string, t trace.Trace) string {
 // Keep stores the rebuilt traffic that a lab has opened.
 func (f *Folder) Keep(l *Lab) error {
 	for _, t := range l.rebuilt {
-		if err := draft.Write(keptPath(f.Dir, t), t.Write); err != nil {
+		if err := atomicfile.Write(keptPath(f.Dir, t), t.Write); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,7 @@ func (f *Folder) Keep(l *Lab) error {
 
 // WithKeptTrace returns a configuration that reads the point's traffic from the folder of its study, if that is rebuilt.
 func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
-	if p.trace == nil || p.trace.Header().Format != rebuilt.Format {
+	if p.trace == nil || p.trace.Header().Format != frommetrics.Format {
 		return b
 	}
 	b, _ = b.Without("trace").With(assign("trace.path", strconv.Quote(keptPath(dir, p.trace)))) // a valid assignment

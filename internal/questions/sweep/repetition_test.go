@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -54,7 +54,7 @@ func TestCopiesLastTwentyMinutesWithinTheirLimits(t *testing.T) {
 		"users":           {users, trialUnder(window, 6, 1000), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
 		"long calls":      {lasting(users, nil), trialUnder(window, 6, 150e3), Repetition{Copies: 30, PeriodMs: 100e3, endless: true}}, // 20 × 150 s
 		"users for 200 s": {lasting(users, new(200.0)), trialUnder(window, 6, 1), Repetition{Copies: 12, PeriodMs: 100e3, endless: true, durationS: 200}},
-		"assumed":         {run.Plan{Assumed: &assumed.Traffic{}}, trialUnder(window, 6, 1), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
+		"assumed":         {run.Plan{Assumed: &frommeans.Traffic{}}, trialUnder(window, 6, 1), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
 		"an hour":         {lasting(closed, nil), trialUnder(minute, 6, 1), Repetition{Copies: 3, PeriodMs: 3600e3, endless: true, durationS: 3600}},
 	} {
 		r, ok := RepetitionOf(&c.plan, c.trial)
@@ -109,7 +109,7 @@ func TestCopiesGiveAQueueTimeToReachItsLimit(t *testing.T) {
 	} {
 		trial := trialUnder(metrics.Load{Rate: new(1.0), WindowS: new(3000.0)}, 3000, 1)
 		trial.Summary = fmt.Appendf(nil, `{"num_requests":3000,"%s":%v}`, summarykey.MaxTTFTMs, 1000*c.longestS)
-		r, _ := RepetitionOf(&run.Plan{Assumed: &assumed.Traffic{}, SLA: &metrics.SLA{TTFTMs: new(1000 * c.limitS)}}, trial)
+		r, _ := RepetitionOf(&run.Plan{Assumed: &frommeans.Traffic{}, SLA: &metrics.SLA{TTFTMs: new(1000 * c.limitS)}}, trial)
 		expect.Same(t, c, r.Copies, c.copies)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -49,7 +49,7 @@ func (l *Lab) Open(base *config.Base, g Grid) error {
 			return err
 		}
 		opened = append(opened, t)
-		if own, ok := t.(*rebuilt.Trace); ok {
+		if own, ok := t.(*frommetrics.Trace); ok {
 			l.rebuilt = append(l.rebuilt, own)
 		}
 		var s source
@@ -107,7 +107,7 @@ func newSource(t trace.Trace, inMemory bool) (s source, err error) {
 
 // filesRead returns the files that a pass over a trace reads. Rebuilt traffic only bears the name of its source.
 func filesRead(t trace.Trace) []trace.File {
-	if t.Header().Format == rebuilt.Format {
+	if t.Header().Format == frommetrics.Format {
 		return nil
 	}
 	return t.Report().Files

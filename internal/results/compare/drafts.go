@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 )
 
 // drafts returns the draft tokens that a replay's servers accepted, or nil if they are not known.
-func (r *run) drafts() (d *drafts.Run) {
+func (r *run) drafts() (d *draftreuse.Run) {
 	if json.Unmarshal([]byte(r.Live.Get("drafts").Raw), &d) != nil || d == nil || d.Outputs <= 0 {
 		return nil
 	}
@@ -25,9 +25,9 @@ func (c *comparison) weighDrafts() {
 		}
 		first := slices.MinFunc(counted, func(a, b *run) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) })
 		hasLearnt := slices.ContainsFunc(counted, func(r *run) bool { return r.drafts().Exceeded() != nil })
-		var sum drafts.Count
+		var sum draftreuse.Count
 		for _, r := range counted {
-			d := drafts.Run{Count: r.drafts().Count, Earlier: []drafts.Earlier{{In: first.Name, Count: first.drafts().Count}}}
+			d := draftreuse.Run{Count: r.drafts().Count, Earlier: []draftreuse.Earlier{{In: first.Name, Count: first.drafts().Count}}}
 			if !hasLearnt && r.Digest() == first.Digest() && d.Exceeded() != nil {
 				hasLearnt = true
 				d.Examine(&c.Findings, "The "+sideNames[i]+" server")

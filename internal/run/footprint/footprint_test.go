@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	_ "github.com/reprise-sim/reprise/internal/testkit/nohub"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -123,7 +123,7 @@ func TestTheCacheOfAGGUFHasItsTypes(t *testing.T) {
 
 func TestGGUFSpeedsAreNearPublishedOnes(t *testing.T) {
 	slow.Skip(t)
-	dir := outside.Folder("REPRISE_GGUF")
+	dir := externaldata.Folder("REPRISE_GGUF")
 	if dir == "" {
 		t.Skip("needs published speeds of llama.cpp: set REPRISE_GGUF to their folder")
 	}

@@ -1,7 +1,7 @@
 package work
 
 import (
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -56,13 +56,13 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 		return
 	}
 	p.Generated.Describe(&p.spec.Arrival, s)
-	if p.Arrival.RampS > 0 && assumed.HasClients(&p.Arrival) {
+	if p.Arrival.RampS > 0 && frommeans.HasClients(&p.Arrival) {
 		s.Load.Assumed.ClientsStart = "one after another"
 	}
 
 	ranToEnd := !interrupted && !EndedByLimit(driver)
 	if ranToEnd {
-		assumed.ExplainShortfall(s)
+		frommeans.ExplainShortfall(s)
 	}
 	if ranToEnd || s.Load.Reached { // otherwise the driver has already blamed the early end
 		p.Generated.CheckWarmUp(&p.spec.Arrival, s)

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -58,7 +58,7 @@ func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
 }
 
 func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
-	origin := Origin{Quick: true, Generated: &assumed.Traffic{Input: 1000, Output: 100}}
+	origin := Origin{Quick: true, Generated: &frommeans.Traffic{Input: 1000, Output: 100}}
 	for settings, wantS := range map[string][2]float64{
 		`{"arrival": {"rate": 2}}`:                                  {60, 300},
 		`{"arrival": {"rate": 0.01}}`:                               {60, 3000},

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // places counts the strings with each mark in the sources of vLLM 0.36 and SGLang 1.0.1. If a count changes, read
@@ -35,7 +35,7 @@ var places = map[string]map[string]int{
 func TestMarksMatchOnlyTheKnownPlacesOfTheEnginesSource(t *testing.T) {
 	for engine, folder := range map[string]string{VLLM: "vllm", SGLang: "sglang/srt"} {
 		t.Run(engine, func(t *testing.T) {
-			root := filepath.Join(outside.Folder("REPRISE_ENGINES"), engine, folder)
+			root := filepath.Join(externaldata.Folder("REPRISE_ENGINES"), engine, folder)
 			if _, err := os.Stat(root); err != nil {
 				t.Skip("make reference installs the source")
 			}

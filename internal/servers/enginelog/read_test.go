@@ -15,7 +15,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 const (
@@ -194,7 +194,7 @@ func TestPythonLiteralsBecomeJSON(t *testing.T) {
 }
 
 func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
-	dir := outside.ServerLogs(t)
+	dir := externaldata.ServerLogs(t)
 	expected, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	expect.NoError(t, err)
 	for name, want := range gjson.ParseBytes(expected).Map() {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // publicFile is a deployment file of another project, with a row of facts for each pool.
@@ -21,7 +21,7 @@ type publicFile struct {
 }
 
 func publicFiles(t *testing.T) (files []*publicFile) {
-	dir := outside.Data(t, "manifests")
+	dir := externaldata.Data(t, "manifests")
 	table, err := os.ReadFile(filepath.Join(dir, "facts.csv"))
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/results/drafts"
+	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
@@ -22,18 +22,18 @@ func ParseMetrics(text []byte) map[string]*dto.MetricFamily {
 }
 
 // Drafts returns what a server has generated since it started, or nil if its metrics do not count drafts.
-func Drafts(families map[string]*dto.MetricFamily) *drafts.Count {
+func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 	p := page(families)
 	const accepted = "vllm:spec_decode_num_accepted_tokens_total" // v1/spec_decode/metrics.py
 	switch {
 	case p[accepted] != nil:
-		return &drafts.Count{Accepted: int64(p.sum(accepted)), Outputs: int64(p.sum(dialect.VLLM.Metrics.Outputs))}
+		return &draftreuse.Count{Accepted: int64(p.sum(accepted)), Outputs: int64(p.sum(dialect.VLLM.Metrics.Outputs))}
 	case !p.hasPrefix("sglang:"):
 		return nil
 	}
 	// SGLang counts the verifications of each finished request (observe_one_finished_request). The prefill and each
 	// verification yield one token that is no draft.
-	c := &drafts.Count{Outputs: int64(p.sum(dialect.SGLang.Metrics.Outputs))}
+	c := &draftreuse.Count{Outputs: int64(p.sum(dialect.SGLang.Metrics.Outputs))}
 	if verifications := p.sum("sglang:spec_verify_calls_total"); verifications > 0 {
 		c.Accepted = c.Outputs - int64(verifications+p.sum("sglang:num_requests_total"))
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // cancellations finds the requests of one start of a vLLM that had a first token, and never finished.
@@ -17,7 +17,7 @@ type cancellations struct {
 
 // addTo adds the newly cancelled requests to a step, at whose end the counters are at now. They share the tokens of all
 // unfinished requests equally with the open ones.
-func (c *cancellations) addTo(step *rebuilt.Step, now counts) {
+func (c *cancellations) addTo(step *frommetrics.Step, now counts) {
 	grown := func(r role) int { return int(now[r] - c.last[r]) }
 	open := step.Running + min(step.Waiting, grown(preempted)) // a preempted request waits after its first token
 	n := c.ends.Add(grown(begun), grown(finished), open)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // cancelling has 30 cancelled requests before its first scrape, and then 4 and 6 beside 10 finished ones. Two always run.
@@ -32,7 +32,7 @@ func TestCancelledRequestsAreCountedWithTheirTokens(t *testing.T) {
 		"a queue":               {old: "2 2 2", changed: "2 2 2\nvllm:num_requests_waiting 0 9 9", want: all},
 		"a preempted one waits": {old: "2 2 2", changed: "2 2 1\nvllm:num_requests_waiting 0 0 9\nvllm:num_preemptions_total 0 0 1", want: all},
 	} {
-		got := rebuilt.Total(observed(t, 15, strings.ReplaceAll(cancelling, c.old, c.changed)).servers)
+		got := frommetrics.Total(observed(t, 15, strings.ReplaceAll(cancelling, c.old, c.changed)).servers)
 		expect.Equal(t, name, [3]float64{float64(got.Finished), got.Prompts.Sum, got.Outputs.Sum}, c.want)
 	}
 }

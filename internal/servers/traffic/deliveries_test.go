@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/loggers"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // change rewrites one series.
@@ -93,7 +93,7 @@ func delivered(all model.Matrix, changes []change) (m model.Matrix) {
 }
 
 // fetched reads all samples from a Prometheus.
-func fetched(m model.Matrix) (*rebuilt.Traffic, error) {
+func fetched(m model.Matrix) (*frommetrics.Traffic, error) {
 	server := httptest.NewServer(serving(m))
 	defer server.Close()
 	end := m[0].Values[len(m[0].Values)-1].Timestamp.Time()
@@ -106,7 +106,7 @@ func scenariosNamed(t *testing.T, names ...string) []loggers.Scenario {
 }
 
 // expectSameTraffic fails unless a delivery of a scenario was read, and gave the very same requests as the original.
-func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, want *rebuilt.Traffic, err error) {
+func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, want *frommetrics.Traffic, err error) {
 	t.Helper()
 	name := fmt.Sprintf("%s/%s, %s", s.Engine, s.Name, delivery)
 	if err != nil {
@@ -120,7 +120,7 @@ func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, w
 }
 
 // originalMetrics returns the series of a scenario, and the traffic that they give.
-func originalMetrics(t *testing.T, s loggers.Scenario) (model.Matrix, *rebuilt.Traffic) {
+func originalMetrics(t *testing.T, s loggers.Scenario) (model.Matrix, *frommetrics.Traffic) {
 	t.Helper()
 	answer := contentOf(t, s.Metrics)
 	all, err := readAnswers(strings.NewReader(answer))

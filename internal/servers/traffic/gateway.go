@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // queue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are full.
@@ -36,7 +36,7 @@ func (f *fleet) addQueue(stream *model.SampleStream) {
 }
 
 // gateway returns the steps of the queues before the selected servers.
-func (f *fleet) gateway(stepMs int64) (steps []rebuilt.Step, err error) {
+func (f *fleet) gateway(stepMs int64) (steps []frommetrics.Step, err error) {
 	pools := labelValues{}
 	for _, key := range slices.Sorted(maps.Keys(f.queues)) {
 		q := f.queues[key]
@@ -56,13 +56,13 @@ func (f *fleet) gateway(stepMs int64) (steps []rebuilt.Step, err error) {
 }
 
 // steps takes a queue that appears during the period to have been empty, since its first request creates the series.
-func (q *queue) steps(period rebuilt.Span, stepMs int64) (steps []rebuilt.Step) {
+func (q *queue) steps(period frommetrics.Span, stepMs int64) (steps []frommetrics.Step) {
 	times := slices.Sorted(maps.Keys(q.lengths))
 	lastMs := times[0] - stepMs
 	for _, atMs := range times {
 		before := q.lengths[lastMs]
 		if now := q.lengths[atMs]; lastMs >= period.FromMs && before+now > 0 {
-			steps = append(steps, rebuilt.Step{Span: rebuilt.Span{FromMs: lastMs, ToMs: atMs}, Waiting: now, Growth: now - before})
+			steps = append(steps, frommetrics.Step{Span: frommetrics.Span{FromMs: lastMs, ToMs: atMs}, Waiting: now, Growth: now - before})
 		}
 		lastMs = atMs
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // refuseLog says why the traffic cannot be rebuilt from an engine's log.
@@ -27,7 +27,7 @@ const wantNames = "start each line with its server's name"
 // that were computed during the step, and not those of its finished requests.
 type logged struct {
 	start      *enginelog.Start
-	steps      []rebuilt.Step
+	steps      []frommetrics.Step
 	latest     map[int]enginelog.Sample // of each engine
 	fromStart  bool                     // no request was open before the first line
 	byAccess   bool                     // access lines count the requests
@@ -68,8 +68,8 @@ func (o *observation) readLog(name string, r io.Reader) error {
 	return o.addLog(log, c.all)
 }
 
-// OfSamples rebuilds the traffic of some samples of a log. context is as for [rebuilt.From].
-func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*rebuilt.Traffic, error) {
+// OfSamples rebuilds the traffic of some samples of a log. context is as for [frommetrics.From].
+func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*frommetrics.Traffic, error) {
 	c := logs{current: map[*enginelog.Server]*logged{}}
 	for _, s := range samples {
 		_ = c.add(s) // it refuses none
@@ -120,13 +120,15 @@ func contextOf(s *enginelog.Start) int {
 	return int(max(0, gjson.Get(s.Arguments, name).Int(), gjson.Get(s.Stated, name).Int()))
 }
 
-func (l *logged) total() rebuilt.Step { return rebuilt.Total([]rebuilt.Server{{Steps: l.steps}}) }
+func (l *logged) total() frommetrics.Step {
+	return frommetrics.Total([]frommetrics.Server{{Steps: l.steps}})
+}
 
 func (l *logged) hasCounts() bool { return l.total().Finished > 0 }
 
 // lacksCounts reports whether requests have ended without being counted.
 func (l *logged) lacksCounts() bool {
-	return !l.hasCounts() && slices.ContainsFunc(l.steps, func(s rebuilt.Step) bool { return s.Growth < -1 })
+	return !l.hasCounts() && slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
 }
 
 func (o *observation) noteLog(log *enginelog.Log) {
@@ -136,10 +138,10 @@ func (o *observation) noteLog(log *enginelog.Log) {
 	if log.Mixed {
 		o.notes = append(o.notes, "the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+wantNames)
 	}
-	if ms := rebuilt.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
+	if ms := frommetrics.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
 		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, "+wantNames)
 	}
-	if log.Version == "" && rebuilt.Total(o.servers).Hits > 0 {
+	if log.Version == "" && frommetrics.Total(o.servers).Hits > 0 {
 		o.notes = append(o.notes, "the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
 	}
 }
@@ -147,13 +149,13 @@ func (o *observation) noteLog(log *enginelog.Log) {
 // add puts the lines that a server's engines log together into one step.
 func (l *logged) add(s enginelog.Sample) {
 	atMs := int64(1000 * s.At)
-	span := rebuilt.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
+	span := frommetrics.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
 	togetherMs := span.Ms() / 2
 	if s.Server.Mixed { // they log in turns, up to the rounding of two times
 		togetherMs = span.Ms() - 2000
 	}
 	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > togetherMs {
-		l.steps = append(l.steps, rebuilt.Step{Span: span})
+		l.steps = append(l.steps, frommetrics.Step{Span: span})
 	}
 	step := &l.steps[len(l.steps)-1]
 	l.handedOver = l.handedOver || s.HandedOver
@@ -173,7 +175,7 @@ func (l *logged) add(s enginelog.Sample) {
 	l.latest[s.Rank] = s
 }
 
-func (l *logged) server() rebuilt.Server {
+func (l *logged) server() frommetrics.Server {
 	if l.byAccess && l.countsArrivals() {
 		balance := 0
 		for i := range l.steps {
@@ -186,8 +188,8 @@ func (l *logged) server() rebuilt.Server {
 		}
 	}
 	l.poolTokens()
-	whole := rebuilt.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
-	return rebuilt.Server{Ranks: len(l.latest), Seen: []rebuilt.Span{whole}, Steps: l.steps}
+	whole := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
+	return frommetrics.Server{Ranks: len(l.latest), Seen: []frommetrics.Span{whole}, Steps: l.steps}
 }
 
 // countsArrivals reports whether the access lines mark the starts of requests, as with streaming, and not their ends.
@@ -205,7 +207,7 @@ func (l *logged) countsArrivals() bool {
 // finished than run at its ends. A running request has had its prompt counted, and on average half of its output.
 func (l *logged) poolTokens() {
 	const farMore = 8
-	var pool rebuilt.Step // with those that ran at its start
+	var pool frommetrics.Step // with those that ran at its start
 	if !l.fromStart {
 		pool.Running = l.steps[0].Running
 	}
@@ -229,7 +231,7 @@ func (l *logged) poolTokens() {
 			own.Prompts.Sum = math.Round(prompt * float64(own.Finished))
 			own.Outputs.Sum = math.Round(output * float64(own.Finished))
 		}
-		pool = rebuilt.Step{Running: s.Running}
+		pool = frommetrics.Step{Running: s.Running}
 	}
 }
 
@@ -242,11 +244,11 @@ func (o *observation) selectOfLogs(s Selection) error {
 		return usererr.New("an engine's log cannot be cut by dates, because it has no year or time zone").
 			Advise("trace.match", "Give a duration, such as --period 2h for its last two hours.")
 	}
-	period := s.span(rebuilt.Total(o.servers).Span)
+	period := s.span(frommetrics.Total(o.servers).Span)
 	for i := range o.servers {
 		own := &o.servers[i]
-		own.Steps = slices.DeleteFunc(own.Steps, func(step rebuilt.Step) bool { return step.ToMs <= period.FromMs })
+		own.Steps = slices.DeleteFunc(own.Steps, func(step frommetrics.Step) bool { return step.ToMs <= period.FromMs })
 	}
-	o.servers = slices.DeleteFunc(o.servers, func(own rebuilt.Server) bool { return len(own.Steps) == 0 })
+	o.servers = slices.DeleteFunc(o.servers, func(own frommetrics.Server) bool { return len(own.Steps) == 0 })
 	return nil
 }

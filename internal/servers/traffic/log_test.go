@@ -11,7 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -81,7 +81,7 @@ func TestLogsThatWouldGiveOtherTrafficAreRefused(t *testing.T) {
 
 func TestRealLogsGiveWhatTheirClientsSent(t *testing.T) {
 	read := func(name string) string {
-		text, err := os.ReadFile(filepath.Join(outside.ServerLogs(t), name))
+		text, err := os.ReadFile(filepath.Join(externaldata.ServerLogs(t), name))
 		expect.NoError(t, err)
 		return string(text)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/loggers"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 func contentOf(t *testing.T, path string) string {
@@ -21,7 +21,7 @@ func contentOf(t *testing.T, path string) string {
 }
 
 // wantTraffic wants the requests within 2 %, their hit rate within 5 points, and their tokens within a share.
-func wantTraffic(t *testing.T, got *rebuilt.Traffic, want []loggers.Request, share float64) {
+func wantTraffic(t *testing.T, got *frommetrics.Traffic, want []loggers.Request, share float64) {
 	t.Helper()
 	var all loggers.Request
 	for _, r := range want {
@@ -46,7 +46,7 @@ var (
 )
 
 // wantLongEnough holds the rebuilt lengths against the KV tokens per running request, which the log shows by another route.
-func wantLongEnough(t *testing.T, got *rebuilt.Traffic, log string) {
+func wantLongEnough(t *testing.T, got *frommetrics.Traffic, log string) {
 	t.Helper()
 	number := func(text string) float64 {
 		n, err := strconv.ParseFloat(strings.ReplaceAll(text, ",", ""), 64)

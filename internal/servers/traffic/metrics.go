@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // labelValues holds the values that labels have had.
@@ -54,7 +54,7 @@ func (v labelValues) list(least int) string {
 // fleet collects the raw samples of a service's servers.
 type fleet struct {
 	selection       Selection
-	period          rebuilt.Span
+	period          frommetrics.Span
 	servers         map[string]*server
 	series          map[model.Fingerprint]*series
 	queues          map[string]*queue
@@ -65,7 +65,7 @@ type fleet struct {
 	nameStarts      map[string]bool // see [splitName]
 }
 
-func newFleet(s Selection, period rebuilt.Span) *fleet {
+func newFleet(s Selection, period frommetrics.Span) *fleet {
 	return &fleet{
 		selection: s, period: period, servers: map[string]*server{}, series: map[model.Fingerprint]*series{}, queues: map[string]*queue{},
 		matched: labelValues{}, others: labelValues{}, places: labelValues{},
@@ -140,13 +140,13 @@ func (f *fleet) add(matrix model.Matrix) error {
 		if err := s.flush(); err != nil {
 			return err
 		}
-		if s.keepsFalling() && s.requests > rebuilt.MaxRequests {
+		if s.keepsFalling() && s.requests > frommetrics.MaxRequests {
 			return s.check() // which has the cause of so many
 		}
 		byAddress[s.address] = max(byAddress[s.address], s.requests)
 	}
-	if lists.Sum(slices.Collect(maps.Values(byAddress))) > rebuilt.MaxRequests {
-		return rebuilt.ErrTooMany
+	if lists.Sum(slices.Collect(maps.Values(byAddress))) > frommetrics.MaxRequests {
+		return frommetrics.ErrTooMany
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func (f *fleet) observation() (*observation, error) {
 		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.has[running]
 		o.servers = append(o.servers, s.Server)
 	}
-	stepMs := rebuilt.UsualStepMs(o.servers)
+	stepMs := frommetrics.UsualStepMs(o.servers)
 	countNewServers(servers, f.period, stepMs)
 	copies, err := dropCopies(servers)
 	if err != nil {
@@ -284,12 +284,12 @@ func (s *server) check() error {
 }
 
 // coveredMs returns the time during which any server was scraped.
-func coveredMs(servers []rebuilt.Server) (ms int64) {
-	var all []rebuilt.Span
+func coveredMs(servers []frommetrics.Server) (ms int64) {
+	var all []frommetrics.Span
 	for _, s := range servers {
 		all = append(all, s.Seen...)
 	}
-	slices.SortFunc(all, func(a, b rebuilt.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
+	slices.SortFunc(all, func(a, b frommetrics.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
 	endMs := int64(math.MinInt64)
 	for _, span := range all {
 		ms += max(0, span.ToMs-max(endMs, span.FromMs))
@@ -298,7 +298,7 @@ func coveredMs(servers []rebuilt.Server) (ms int64) {
 	return ms
 }
 
-func inGaps(servers []rebuilt.Server) (requests int) {
+func inGaps(servers []frommetrics.Server) (requests int) {
 	for _, server := range servers {
 		for _, s := range server.Steps {
 			if s.Ms() > longestStepMs {
@@ -310,7 +310,7 @@ func inGaps(servers []rebuilt.Server) (requests int) {
 }
 
 // peakRate returns the most requests per second that the servers have finished together.
-func peakRate(servers []rebuilt.Server) (peak float64) {
+func peakRate(servers []frommetrics.Server) (peak float64) {
 	changes := map[int64]float64{}
 	for _, server := range servers {
 		for _, s := range server.Steps {
@@ -328,7 +328,7 @@ func peakRate(servers []rebuilt.Server) (peak float64) {
 }
 
 // meanFlags describes finished requests by the flags for traffic without a trace.
-func meanFlags(all rebuilt.Step) string {
+func meanFlags(all frommetrics.Step) string {
 	n := float64(all.Finished)
 	flags := fmt.Sprintf("--input %.0f --output %.0f", all.Prompts.Sum/n, all.Outputs.Sum/n)
 	if all.Queried > 0 {

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -69,7 +69,7 @@ func late(scrapes int, text string) (shifted string) {
 	return shifted
 }
 
-func readTexts(t testing.TB, match, period string, texts ...string) (*rebuilt.Traffic, error) {
+func readTexts(t testing.TB, match, period string, texts ...string) (*frommetrics.Traffic, error) {
 	var paths []string
 	for _, text := range texts {
 		paths = append(paths, filepath.Join(t.TempDir(), "file"))
@@ -88,7 +88,7 @@ func readTexts(t testing.TB, match, period string, texts ...string) (*rebuilt.Tr
 
 type totals struct{ servers, ranks, requests, input, output, hitPercent int }
 
-func totalsOf(t *rebuilt.Traffic) totals {
+func totalsOf(t *frommetrics.Traffic) totals {
 	r := t.Trace("").Report()
 	return totals{t.Servers, t.Ranks, r.Calls, int(r.InputTokens), int(r.OutputTokens), int(100*t.HitRate() + 0.5)}
 }
@@ -170,7 +170,7 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 
 func TestHistogramsOfSeveralEnginesAddUp(t *testing.T) {
 	h := histogram{{UpTo: 50, Count: 3}, {UpTo: 10, Count: 1}, {UpTo: 20, Count: 1}, {UpTo: 10, Count: 2}, {UpTo: 20, Count: 2}, {UpTo: 50, Count: 4}}
-	expect.Same(t, "buckets", h.buckets(), []rebuilt.Bucket{{UpTo: 10, Count: 3}, {Above: 20, UpTo: 50, Count: 4}})
+	expect.Same(t, "buckets", h.buckets(), []frommetrics.Bucket{{UpTo: 10, Count: 3}, {Above: 20, UpTo: 50, Count: 4}})
 }
 
 func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
@@ -322,7 +322,7 @@ func FuzzRead(f *testing.F) {
 		if got, err := readTexts(t, match, "", text); err == nil {
 			var file strings.Builder
 			expect.NoError(t, got.Write(&file))
-			_, err := rebuilt.Read(strings.NewReader(file.String()))
+			_, err := frommetrics.Read(strings.NewReader(file.String()))
 			expect.NoError(t, err)
 		}
 	})

@@ -25,7 +25,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 const (
@@ -124,7 +124,7 @@ func (p *prometheus) reasonOf(body io.Reader, r *http.Request) string {
 // prometheus reads the raw samples of a period.
 type prometheus struct {
 	api     v1.API
-	period  rebuilt.Span
+	period  frommetrics.Span
 	token   string
 	secrets []string
 	private []string // the URL's user and the values of its query, which may be too short to hide in every text
@@ -140,7 +140,7 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 	nowMs := time.Now().UnixMilli()
 	password, _ := u.User.Password()
 	p := prometheus{
-		period: s.span(rebuilt.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
+		period: s.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
 		token:  token, secrets: []string{token, password, u.RawQuery},
 	}
 	p.private = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())

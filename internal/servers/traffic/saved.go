@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -148,7 +148,7 @@ func untilEnd(d *json.Decoder, read func() error) error {
 
 // ofAnswers reads samples in any order. A period without an end counts back from the last one.
 func ofAnswers(matrix model.Matrix, s Selection) (*observation, error) {
-	whole := rebuilt.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
+	whole := frommetrics.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
 	for _, stream := range matrix {
 		for _, v := range stream.Values {
 			whole.FromMs = min(whole.FromMs, int64(v.Timestamp))
@@ -176,7 +176,7 @@ func refusePage(r io.Reader, s Selection) error {
 		lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
 	}
 	d := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: &expfmt.DecodeOptions{}}
-	f := newFleet(s, rebuilt.Span{})
+	f := newFleet(s, frommetrics.Span{})
 	var sums counts
 	for samples := (model.Vector{}); d.Decode(&samples) == nil; {
 		for _, one := range samples {
@@ -193,7 +193,7 @@ func refusePage(r io.Reader, s Selection) error {
 	if err := f.checkOneService(); err != nil || min(sums[finished], sums[promptSum], sums[outputSum]) < 1 {
 		return errors.Join(refusal.Advise("trace.input", "%s.", givePrometheus), err)
 	}
-	all := rebuilt.Step{Finished: int(sums[finished]), Hits: sums.reused(), Queried: sums[queried]}
+	all := frommetrics.Step{Finished: int(sums[finished]), Hits: sums.reused(), Queried: sums[queried]}
 	all.Prompts.Sum = sums[promptSum]
 	all.Outputs.Sum = sums[outputSum]
 	return refusal.Advise("trace.input", "%s, or your peak --rate with the page's means: %s", givePrometheus, meanFlags(all))

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // total is the tokens of all requests that a server had finished at a scrape.
@@ -44,7 +44,7 @@ func agreement(own, other []total) float64 {
 func (s *server) isCopyOf(other *server) (bool, error) {
 	const nearlyAll, most = 0.9, 0.5
 	if s.address != other.address {
-		isUneven := func(step rebuilt.Step) bool { return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0 }
+		isUneven := func(step frommetrics.Step) bool { return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0 }
 		return slices.Equal(s.totals, other.totals) && slices.ContainsFunc(s.Steps, isUneven), nil
 	}
 	share := agreement(s.totals, other.totals)
@@ -85,8 +85,8 @@ func dropCopies(servers []*server) (example string, err error) {
 }
 
 func (s *server) dropUntil(endMs int64) {
-	s.Steps = slices.DeleteFunc(s.Steps, func(step rebuilt.Step) bool { return step.FromMs < endMs })
-	s.Seen = slices.DeleteFunc(s.Seen, func(span rebuilt.Span) bool { return span.ToMs <= endMs })
+	s.Steps = slices.DeleteFunc(s.Steps, func(step frommetrics.Step) bool { return step.FromMs < endMs })
+	s.Seen = slices.DeleteFunc(s.Seen, func(span frommetrics.Span) bool { return span.ToMs <= endMs })
 	if len(s.Seen) > 0 {
 		s.Seen[0].FromMs = max(s.Seen[0].FromMs, endMs)
 	}

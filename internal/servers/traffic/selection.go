@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -40,7 +40,7 @@ func Select(match, period string) (s Selection, err error) {
 			Remedy(`Write them like 'model_name="chat",pod=~"chat-.*"'.`)))
 	}
 	if period != "" && !s.readPeriod(period) {
-		valid := usererr.Words("a duration or a range of times, from 1 s to %d days long", rebuilt.MaxDays)
+		valid := usererr.Words("a duration or a range of times, from 1 s to %d days long", frommetrics.MaxDays)
 		p.Add(invalid.Setting("period", period, usererr.Invalid(usererr.This, period, valid).
 			Remedy("Write it like 7d, or like 2026-03-02T09:00:00Z..2026-03-02T17:00:00Z.")))
 	}
@@ -81,7 +81,7 @@ func (s *Selection) readPeriod(text string) bool {
 		s.length = s.end.Sub(from)
 		err = cmp.Or(err, badFrom)
 	}
-	return err == nil && s.length >= time.Second && s.length <= rebuilt.MaxDays*24*time.Hour
+	return err == nil && s.length >= time.Second && s.length <= frommetrics.MaxDays*24*time.Hour
 }
 
 func (s Selection) matches(labels model.Metric) bool {
@@ -113,12 +113,12 @@ func (s Selection) selector(name string) string {
 }
 
 // span returns the selected period. What it leaves open is that of the default.
-func (s Selection) span(byDefault rebuilt.Span) rebuilt.Span {
+func (s Selection) span(byDefault frommetrics.Span) frommetrics.Span {
 	toMs := byDefault.ToMs
 	if !s.end.IsZero() {
 		toMs = s.end.UnixMilli()
 	}
-	return rebuilt.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
+	return frommetrics.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
 }
 
 // refuseForRebuilt is the error for a selection from the file in which a run has kept its traffic.

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // longestStepMs is the longest time between two scrapes that shows more than means do. It allows for jitter.
@@ -17,7 +17,7 @@ const longestStepMs = 121_000
 
 // server turns the scrapes of one server into steps.
 type server struct {
-	rebuilt.Server
+	frommetrics.Server
 	labels   model.LabelSet // that name it
 	address  string
 	series   []*series
@@ -31,11 +31,11 @@ type server struct {
 	open      int                // running and waiting requests at that time
 	cancelled cancellations
 
-	first    rebuilt.Step // from the server's start to its first scrape
-	totals   []total      // at each scrape
-	requests int          // of all steps
-	busiest  int          // the most requests that have finished in a step
-	falls    int          // of its counters
+	first    frommetrics.Step // from the server's start to its first scrape
+	totals   []total          // at each scrape
+	requests int              // of all steps
+	busiest  int              // the most requests that have finished in a step
+	falls    int              // of its counters
 }
 
 // series is one time series of a server.
@@ -94,7 +94,7 @@ func (s *server) flush() error {
 	return nil
 }
 
-func (s *server) add(step rebuilt.Step) {
+func (s *server) add(step frommetrics.Step) {
 	last := len(s.Seen) - 1
 	switch {
 	case step.Ms() > longestStepMs:
@@ -111,12 +111,12 @@ func (s *server) add(step rebuilt.Step) {
 	}
 }
 
-func isIdle(s rebuilt.Step) bool {
+func isIdle(s frommetrics.Step) bool {
 	return s.Finished+s.Running+s.Waiting == 0 && s.Growth == 0 && s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
 }
 
 // step returns what has changed up to a scrape.
-func (s *server) step(scrape []sample, atMs int64) rebuilt.Step {
+func (s *server) step(scrape []sample, atMs int64) frommetrics.Step {
 	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
 	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(one sample) bool { return one.known })
 	var grown counts
@@ -135,16 +135,16 @@ func (s *server) step(scrape []sample, atMs int64) rebuilt.Step {
 		one.known = true
 		grown[one.role] += growth
 		if one.role == promptBucket || one.role == outputBucket {
-			histograms[one.role] = append(histograms[one.role], rebuilt.Bucket{UpTo: one.bound, Count: count(growth)})
+			histograms[one.role] = append(histograms[one.role], frommetrics.Bucket{UpTo: one.bound, Count: count(growth)})
 		}
 	}
 	now, isWhole := s.levels(atMs)
 	s.totals = append(s.totals, total{atMs: atMs, prompts: now[promptSum], outputs: now[outputSum]})
-	step := rebuilt.Step{
-		Span:     rebuilt.Span{FromMs: s.lastMs, ToMs: atMs},
+	step := frommetrics.Step{
+		Span:     frommetrics.Span{FromMs: s.lastMs, ToMs: atMs},
 		Finished: count(grown[finished]), Running: count(now[running]), Waiting: count(now[waiting]),
-		Prompts: rebuilt.Lengths{Sum: grown[promptSum], Buckets: histograms[promptBucket].buckets()},
-		Outputs: rebuilt.Lengths{Sum: grown[outputSum], Buckets: histograms[outputBucket].buckets()},
+		Prompts: frommetrics.Lengths{Sum: grown[promptSum], Buckets: histograms[promptBucket].buckets()},
+		Outputs: frommetrics.Lengths{Sum: grown[outputSum], Buckets: histograms[outputBucket].buckets()},
 		Hits:    grown.reused(), Queried: grown[queried],
 	}
 	if s.isSGLang {
@@ -188,22 +188,22 @@ func (s *server) levels(atMs int64) (now counts, isWhole bool) {
 }
 
 // count returns a number of requests. Sums of such numbers cannot overflow.
-func count(value float64) int { return int(math.Round(min(value, 2*rebuilt.MaxRequests))) }
+func count(value float64) int { return int(math.Round(min(value, 2*frommetrics.MaxRequests))) }
 
 // histogram counts the lengths up to each bound. Several series may have the same bound.
-type histogram []rebuilt.Bucket
+type histogram []frommetrics.Bucket
 
 // buckets returns the lengths between neighbouring bounds, where there are any.
-func (h histogram) buckets() (filled []rebuilt.Bucket) {
-	slices.SortFunc(h, func(a, b rebuilt.Bucket) int { return cmp.Compare(a.UpTo, b.UpTo) })
-	var below rebuilt.Bucket
+func (h histogram) buckets() (filled []frommetrics.Bucket) {
+	slices.SortFunc(h, func(a, b frommetrics.Bucket) int { return cmp.Compare(a.UpTo, b.UpTo) })
+	var below frommetrics.Bucket
 	for i, b := range h {
 		if i+1 < len(h) && h[i+1].UpTo == b.UpTo {
 			h[i+1].Count += b.Count
 			continue
 		}
 		if b.Count > below.Count {
-			filled = append(filled, rebuilt.Bucket{Above: below.UpTo, UpTo: b.UpTo, Count: b.Count - below.Count})
+			filled = append(filled, frommetrics.Bucket{Above: below.UpTo, UpTo: b.UpTo, Count: b.Count - below.Count})
 		}
 		below = b
 	}

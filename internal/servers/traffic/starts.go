@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
 // fall is what it means that a server's counters are lower than before.
@@ -63,7 +63,7 @@ func (s *server) notOneServer(when string) error {
 
 // countNewServers gives a server that appears during the period what it had counted before its first scrape. An old
 // server whose labels have changed appears too, so that count must fit into the busiest step of any server.
-func countNewServers(servers []*server, period rebuilt.Span, stepMs int64) {
+func countNewServers(servers []*server, period frommetrics.Span, stepMs int64) {
 	busiest := 0
 	for _, s := range servers {
 		busiest = max(busiest, s.busiest)

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-func seconds(from, to int64) rebuilt.Span { return rebuilt.Span{FromMs: 1000 * from, ToMs: 1000 * to} }
+func seconds(from, to int64) frommetrics.Span {
+	return frommetrics.Span{FromMs: 1000 * from, ToMs: 1000 * to}
+}
 
-func sum(tokens float64) rebuilt.Lengths { return rebuilt.Lengths{Sum: tokens} }
+func sum(tokens float64) frommetrics.Lengths { return frommetrics.Lengths{Sum: tokens} }
 
 func observed(t *testing.T, stepS int, text string) *observation {
 	t.Helper()
@@ -31,11 +33,11 @@ func TestAStepHoldsWhatChangedBetweenTwoScrapes(t *testing.T) {
 		vllm:request_generation_tokens_bucket,le=5 5 7
 		vllm:num_requests_running 1 3 3 0 0 0 0
 		vllm:num_requests_waiting 0 2 2 0 0 0 0`)
-	expect.Equal(t, "servers", o.servers, []rebuilt.Server{{Ranks: 1, Seen: []rebuilt.Span{seconds(0, 60)}, Steps: []rebuilt.Step{
+	expect.Equal(t, "servers", o.servers, []frommetrics.Server{{Ranks: 1, Seen: []frommetrics.Span{seconds(0, 60)}, Steps: []frommetrics.Step{
 		{
 			Span: seconds(0, 10), Finished: 2, Running: 3, Waiting: 2, Growth: 4,
-			Prompts: rebuilt.Lengths{Sum: 30, Buckets: []rebuilt.Bucket{{UpTo: 10, Count: 1}, {Above: 10, UpTo: 50, Count: 1}}},
-			Outputs: rebuilt.Lengths{Sum: 6, Buckets: []rebuilt.Bucket{{UpTo: 5, Count: 2}}},
+			Prompts: frommetrics.Lengths{Sum: 30, Buckets: []frommetrics.Bucket{{UpTo: 10, Count: 1}, {Above: 10, UpTo: 50, Count: 1}}},
+			Outputs: frommetrics.Lengths{Sum: 6, Buckets: []frommetrics.Bucket{{UpTo: 5, Count: 2}}},
 		},
 		{Span: seconds(10, 20), Running: 3, Waiting: 2},
 		{Span: seconds(20, 30), Growth: -5},
@@ -46,7 +48,7 @@ func TestAStepHoldsWhatChangedBetweenTwoScrapes(t *testing.T) {
 
 func TestALateCounterOfVLLMStartsFromItsFirstValue(t *testing.T) {
 	o := observed(t, 10, vllm("engine=0", 0, 1, 2)+"vllm:request_prompt_tokens_count,engine=1 _ 50 53")
-	expect.Equal(t, "requests", rebuilt.Total(o.servers).Finished, 5)
+	expect.Equal(t, "requests", frommetrics.Total(o.servers).Finished, 5)
 }
 
 func TestGapsBetweenScrapesAreNamed(t *testing.T) {
@@ -61,16 +63,16 @@ func TestGapsBetweenScrapesAreNamed(t *testing.T) {
 }
 
 func TestOverlappingServersAddTheirRatesButNotTheirTimes(t *testing.T) {
-	var servers []rebuilt.Server
-	for _, span := range []rebuilt.Span{seconds(50, 60), seconds(10, 30), seconds(15, 20), seconds(25, 35)} {
-		servers = append(servers, rebuilt.Server{Seen: []rebuilt.Span{span}, Steps: []rebuilt.Step{{Span: span, Finished: 20}}})
+	var servers []frommetrics.Server
+	for _, span := range []frommetrics.Span{seconds(50, 60), seconds(10, 30), seconds(15, 20), seconds(25, 35)} {
+		servers = append(servers, frommetrics.Server{Seen: []frommetrics.Span{span}, Steps: []frommetrics.Step{{Span: span, Finished: 20}}})
 	}
 	expect.Equal(t, "covered", coveredMs(servers), 25_000+10_000)
 	expect.Equal(t, "peak", peakRate(servers), 1+4)
 }
 
 func TestMeansNameACacheOnlyIfItWasAsked(t *testing.T) {
-	all := rebuilt.Step{Finished: 4, Prompts: sum(400), Outputs: sum(40)}
+	all := frommetrics.Step{Finished: 4, Prompts: sum(400), Outputs: sum(40)}
 	expect.Equal(t, "flags", meanFlags(all), "--input 100 --output 10")
 	for page, want := range map[string]string{
 		vllm(`{a="b"}`, 1):                   "--input 100 --output 10 --cached 50.0%",
@@ -83,16 +85,16 @@ func TestMeansNameACacheOnlyIfItWasAsked(t *testing.T) {
 
 func TestAPrefillServerEndsManyRealPromptsAtOnce(t *testing.T) {
 	for _, c := range []struct {
-		step rebuilt.Step
+		step frommetrics.Step
 		want bool
 	}{
-		{step: rebuilt.Step{Finished: 20, Prompts: sum(640), Outputs: sum(29)}, want: true},
-		{step: rebuilt.Step{Finished: 19, Prompts: sum(640), Outputs: sum(19)}},
-		{step: rebuilt.Step{Finished: 20, Prompts: sum(639), Outputs: sum(29)}},
-		{step: rebuilt.Step{Finished: 20, Prompts: sum(640), Outputs: sum(30)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: sum(640), Outputs: sum(29)}, want: true},
+		{step: frommetrics.Step{Finished: 19, Prompts: sum(640), Outputs: sum(19)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: sum(639), Outputs: sum(29)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: sum(640), Outputs: sum(30)}},
 	} {
 		c.step.Span = seconds(0, 121)
-		o := observation{servers: []rebuilt.Server{{Steps: []rebuilt.Step{c.step}}}}
+		o := observation{servers: []frommetrics.Server{{Steps: []frommetrics.Step{c.step}}}}
 		expect.Equal(t, c.step, onlyPrefills(o.servers[0]), c.want)
 		_, err := o.rebuild(0) // without a decode pool, nothing is counted twice
 		expect.NoError(t, err)
@@ -107,13 +109,13 @@ func engineLine(second, engine, running, waiting, finished int) string {
 
 func TestTheLinesOfAServersEnginesFormOneStep(t *testing.T) {
 	text := engineLine(20, 0, 1, 2, 1) + engineLine(25, 1, 2, 1, 2) + engineLine(30, 0, 2, 5, 0) + engineLine(35, 1, 1, 1, 1)
-	want := rebuilt.Server{Ranks: 2, Seen: []rebuilt.Span{seconds(10, 30)}, Steps: []rebuilt.Step{
+	want := frommetrics.Server{Ranks: 2, Seen: []frommetrics.Span{seconds(10, 30)}, Steps: []frommetrics.Step{
 		{Span: seconds(10, 20), Finished: 3, Prompts: sum(1200), Outputs: sum(210), Hits: 200, Queried: 800, Running: 3, Waiting: 3},
 		{Span: seconds(20, 30), Finished: 1, Prompts: sum(400), Outputs: sum(70), Hits: 200, Queried: 800, Running: 3, Waiting: 6, Growth: 3},
 	}}
 	var o observation
 	expect.NoError(t, o.readLog("", strings.NewReader(text+text)))
-	expect.Equal(t, "time goes back for the next pod", o.servers, []rebuilt.Server{want, want})
+	expect.Equal(t, "time goes back for the next pod", o.servers, []frommetrics.Server{want, want})
 	expect.Says(t, "notes", o.notes, "lacks vLLM's version")
 	expect.NoError(t, o.selectOfLogs(Selection{length: 10 * time.Second}))
 	expect.Equal(t, "the last 10 s", o.servers[0].Steps, want.Steps[1:])
@@ -132,25 +134,25 @@ func TestALogNamesItsContextAndItsOtherServers(t *testing.T) {
 }
 
 func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
-	l := logged{byAccess: true, steps: []rebuilt.Step{{Finished: 5, Growth: 3}, {Finished: 1, Growth: 2}, {Finished: 1, Growth: -4}}}
-	expect.Equal(t, "steps", l.server().Steps, []rebuilt.Step{{Finished: 2, Growth: 3}, {Growth: 1}, {Finished: 4, Growth: -3}})
+	l := logged{byAccess: true, steps: []frommetrics.Step{{Finished: 5, Growth: 3}, {Finished: 1, Growth: 2}, {Finished: 1, Growth: -4}}}
+	expect.Equal(t, "steps", l.server().Steps, []frommetrics.Step{{Finished: 2, Growth: 3}, {Growth: 1}, {Finished: 4, Growth: -3}})
 	for growth, want := range map[[2]int]bool{{3, -3}: true, {4, -3}: false, {3, -4}: true} {
-		l.steps = []rebuilt.Step{{Finished: 2, Growth: growth[0]}, {Finished: 2, Growth: growth[1]}}
+		l.steps = []frommetrics.Step{{Finished: 2, Growth: growth[0]}, {Finished: 2, Growth: growth[1]}}
 		expect.Equal(t, growth, l.countsArrivals(), want)
 	}
 }
 
 func TestOneUncountedRequestIsTolerated(t *testing.T) {
 	for growth, want := range map[int]bool{0: false, -1: false, -2: true} {
-		l := logged{steps: []rebuilt.Step{{Growth: growth}}}
+		l := logged{steps: []frommetrics.Step{{Growth: growth}}}
 		expect.Equal(t, growth, l.lacksCounts(), want)
 	}
-	idle := observation{servers: make([]rebuilt.Server, 2)}
+	idle := observation{servers: make([]frommetrics.Server, 2)}
 	expect.NoError(t, idle.checkDistinct())
 }
 
 func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
-	l := logged{steps: []rebuilt.Step{
+	l := logged{steps: []frommetrics.Step{
 		// 42 prompts of 100 tokens, and the equal of 41 outputs of 10
 		{Finished: 10, Running: 2, Prompts: sum(200), Outputs: sum(10)},
 		{Finished: 30, Running: 4, Prompts: sum(4000), Outputs: sum(400)},

@@ -1,6 +1,6 @@
 // Package traffic reads what running servers have counted: from a Prometheus, its saved answers, or vLLM's logs.
 //
-// [Fetch] and [Read] turn the samples into the steps of each server, and hand those to package rebuilt. Only numbers
+// [Fetch] and [Read] turn the samples into the steps of each server, and hand those to package frommetrics. Only numbers
 // leave the package: no error has a line of a log, a token, or the user or query of a URL.
 package traffic
 
@@ -17,12 +17,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Fetch rebuilds the traffic that a Prometheus has seen. context is as for [rebuilt.From].
-func Fetch(address string, s Selection, context int) (*rebuilt.Traffic, error) {
+// Fetch rebuilds the traffic that a Prometheus has seen. context is as for [frommetrics.From].
+func Fetch(address string, s Selection, context int) (*frommetrics.Traffic, error) {
 	if err := input.Check(Public(address)); err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ const (
 func kindOf(in *trace.Input) kind {
 	head, _ := in.Head() // an unreadable file is of no kind
 	switch {
-	case rebuilt.IsFile(head):
+	case frommetrics.IsFile(head):
 		return rebuiltFile
 	case enginelog.Is(head): // Loki's answer begins like that of Prometheus
 		return logFile
@@ -64,7 +64,7 @@ func kindOf(in *trace.Input) kind {
 func Reads(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
-func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, err error) {
+func Read(inputs []*trace.Input, s Selection, context int) (t *frommetrics.Traffic, err error) {
 	first := kindOf(inputs[0])
 	for _, in := range inputs[1:] {
 		if kindOf(in) != first || first == rebuiltFile {
@@ -82,7 +82,7 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *rebuilt.Traffic, 
 	err = eachText(inputs, func(in *trace.Input, text io.Reader) (err error) {
 		switch first {
 		case rebuiltFile:
-			t, err = rebuilt.Read(text)
+			t, err = frommetrics.Read(text)
 			return err
 		case answerFile:
 			more, err := readSaved(in, text)
@@ -135,8 +135,8 @@ func named(name string, err error) error {
 // observation is what a source says of its servers.
 type observation struct {
 	source  string
-	servers []rebuilt.Server
-	gateway []rebuilt.Step // of the queues before them
+	servers []frommetrics.Server
+	gateway []frommetrics.Step // of the queues before them
 	notes   []string
 	context int // the longest that a server has logged, or 0
 
@@ -145,17 +145,17 @@ type observation struct {
 
 func (o *observation) checkDistinct() error {
 	for i, s := range o.servers {
-		isBusy := rebuilt.Total(o.servers[i:i+1]).Finished > 0
-		if isBusy && slices.ContainsFunc(o.servers[:i], func(other rebuilt.Server) bool { return reflect.DeepEqual(s, other) }) {
+		isBusy := frommetrics.Total(o.servers[i:i+1]).Finished > 0
+		if isBusy && slices.ContainsFunc(o.servers[:i], func(other frommetrics.Server) bool { return reflect.DeepEqual(s, other) }) {
 			return usererr.New("two servers have the same lines").Remedy("Give each log only once.")
 		}
 	}
 	return nil
 }
 
-func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
-	all := rebuilt.Total(o.servers)
-	if stepMs := rebuilt.UsualStepMs(o.servers); stepMs > longestStepMs && all.Finished > 0 {
+func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
+	all := frommetrics.Total(o.servers)
+	if stepMs := frommetrics.UsualStepMs(o.servers); stepMs > longestStepMs && all.Finished > 0 {
 		return nil, usererr.New("the samples must be at most 2 min apart, but are %s apart", human.Bound(float64(stepMs))).
 			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g", meanFlags(all), peakRate(o.servers))
 	}
@@ -164,7 +164,7 @@ func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
 			Remedy("Give only the logs or the metrics of the decode pool.").
 			Advise("trace.match", "Select its metrics with --match LABEL=VALUE.")
 	}
-	t, err := rebuilt.From(o.servers, cmp.Or(min(context, o.context), context, o.context), o.gateway...)
+	t, err := frommetrics.From(o.servers, cmp.Or(min(context, o.context), context, o.context), o.gateway...)
 	if err != nil {
 		return nil, err
 	}
@@ -175,9 +175,9 @@ func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
 }
 
 // onlyPrefills reports whether a server ends real prompts with their first token. Health checks are shorter.
-func onlyPrefills(s rebuilt.Server) bool {
+func onlyPrefills(s frommetrics.Server) bool {
 	const leastRequests, leastPrompt = 20, 32
-	all := rebuilt.Total([]rebuilt.Server{s})
+	all := frommetrics.Total([]frommetrics.Server{s})
 	n := float64(all.Finished)
 	return n >= leastRequests && all.Prompts.Sum >= leastPrompt*n && all.Outputs.Sum < 1.5*n
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
-	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -130,7 +130,7 @@ func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) 
 		Untimed      int `json:"untimed_tasks"`
 	}
 	err := s.program.ask(ctx, c.with("trace", "validate", u.path), &log, nil)
-	isRebuilt := err != nil || log.Format == rebuilt.Format
+	isRebuilt := err != nil || log.Format == frommetrics.Format
 	switch kind := enginelog.KindOf(u.path); {
 	case isRebuilt && kind == enginelog.Alone:
 		u.kind = logExcerpt
@@ -142,7 +142,7 @@ func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) 
 		u.kind = benchmarkFile
 	case err == nil && !slices.Contains(benchmarkFormats, log.Format):
 		u.kind = logFile
-		u.hasLabels = isRebuilt && !rebuilt.IsFile(text)
+		u.hasLabels = isRebuilt && !frommetrics.IsFile(text)
 		u.tasks = log.Tasks
 		u.calls = log.Calls
 		u.untimed = log.Untimed > 0

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -15,9 +15,9 @@ import (
 
 func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 	slow.Skip(t)
-	dir := outside.Folder(outside.TracesVariable)
+	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" {
-		t.Skipf("needs the traces of Azure, Mooncake and Weka: set %s to their folder", outside.TracesVariable)
+		t.Skipf("needs the traces of Azure, Mooncake and Weka: set %s to their folder", externaldata.TracesVariable)
 	}
 	patterns := []string{"azure-llm-2023/*_conv.csv", "azure-llm-2023/*_code.csv", "mooncake/conversation_trace.jsonl.gz", "weka-agentic/*.json"}
 	for i, w := range namedWorkloads {

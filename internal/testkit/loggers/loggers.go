@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
 // Scenario is one run of some servers of Qwen3-8B, each on an H100.
@@ -40,7 +40,7 @@ type Request struct {
 // All returns the recorded scenarios, or the new draws in the folder that REPRISE_LOGGERS names.
 func All(t testing.TB) (all []Scenario) {
 	t.Helper()
-	root := cmp.Or(outside.Folder("REPRISE_LOGGERS"), filepath.Join(outside.ModuleRoot(), "testdata", "loggers"))
+	root := cmp.Or(externaldata.Folder("REPRISE_LOGGERS"), filepath.Join(externaldata.ModuleRoot(), "testdata", "loggers"))
 	for _, engine := range []string{"vllm", "sglang"} {
 		text, err := os.ReadFile(filepath.Join(root, engine, "scenarios.json"))
 		if os.IsNotExist(err) {

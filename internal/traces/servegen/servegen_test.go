@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/internal/traces/copylaw"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
@@ -53,9 +53,9 @@ func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
 func TestClientsHaveTheirKnownFigures(t *testing.T) {
 	t.Run("invented", func(t *testing.T) { checkFigures(t, "testdata", "testdata/expected.json") })
 	t.Run("published", func(t *testing.T) {
-		checkFigures(t, outside.Data(t, "internal/servegen/testdata"), "testdata/published.json")
+		checkFigures(t, externaldata.Data(t, "internal/servegen/testdata"), "testdata/published.json")
 	})
-	if dir := outside.Folder(outside.TracesVariable); dir != "" {
+	if dir := externaldata.Folder(externaldata.TracesVariable); dir != "" {
 		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, filepath.Join(dir, "expected.json")) })
 	}
 }

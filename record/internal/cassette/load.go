@@ -11,8 +11,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
-	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -104,7 +104,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 	bySeq := map[int64]*row{}
 	system := map[uint64][]message{}
 	offered := map[uint64]value{}
-	var check seal.Check
+	var check checksum.Check
 	var started time.Time
 	for d, line := json.NewDecoder(in), 1; ; line++ {
 		var text json.RawMessage

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/record/internal/chathistory"
 	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
@@ -105,7 +105,7 @@ func anthropicMessage(c *journal.Call, reply gjson.Result) (whole object, events
 	for _, t := range reply.Get("tool_calls").Array() {
 		args := cmp.Or(t.Get("function.arguments").Str, "{}")
 		add(object{"type": "tool_use", "id": t.Get("id").Str, "name": t.Get("function.name").Str, "input": object{}},
-			object{"input": talk.JSON(args)}, object{"type": "input_json_delta", "partial_json": args})
+			object{"input": chathistory.JSON(args)}, object{"type": "input_json_delta", "partial_json": args})
 	}
 	events = append(events, object{"type": "message_delta", "delta": object{"stop_reason": c.Finish}, "usage": counts}, object{"type": "message_stop"})
 	return with(empty, object{"content": blocks, "stop_reason": c.Finish}), events

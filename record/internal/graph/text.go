@@ -7,8 +7,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/record/internal/chathistory"
 	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
@@ -101,14 +101,14 @@ func resultOf(messages []json.RawMessage, id string) json.RawMessage {
 		v := gjson.ParseBytes(m)
 		switch {
 		case v.Get("tool_call_id").Str == id, v.Get("role").Str == "function" && v.Get("name").Str == id:
-			return talk.JSON(v.Get("content").Raw)
+			return chathistory.JSON(v.Get("content").Raw)
 		case wire.CallID(v).Str == id && v.Get("output").Exists():
-			return talk.JSON(v.Get("output").Raw)
+			return chathistory.JSON(v.Get("output").Raw)
 		}
 		var found json.RawMessage
 		v.Get("content").ForEach(func(_, block gjson.Result) bool {
 			if block.Get("tool_use_id").Str == id {
-				found = talk.JSON(block.Get("content").Raw)
+				found = chathistory.JSON(block.Get("content").Raw)
 			}
 			return found == nil
 		})

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/record/internal/chathistory"
 	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/record/internal/talk"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
@@ -27,7 +27,7 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 		return j
 	}
 	w := writer{forest: newForest(all), originNs: mine[0].StartNs, redacted: redacted, journal: j,
-		askedBy: map[string]string{}, talks: talk.New(redacted), begun: map[string]bool{}, inside: map[*Span]bool{}}
+		askedBy: map[string]string{}, talks: chathistory.New(redacted), begun: map[string]bool{}, inside: map[*Span]bool{}}
 	j.FromSpans = true
 	j.Start.Started = time.Unix(0, int64(min(w.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
 	endMs := w.ms(mine[len(mine)-1].EndNs)
@@ -81,7 +81,7 @@ type writer struct {
 	redacted bool
 	seq      int64
 	askedBy  map[string]string // tool call id → the call that requested it
-	talks    *talk.Book
+	talks    *chathistory.Book
 	begun    map[string]bool // sessions of sub-agents
 	inside   map[*Span]bool  // tool runs in which models are called
 
@@ -168,7 +168,7 @@ func (w *writer) tool(s *Span) {
 	}
 	end := &journal.Mark{Kind: journal.ToolEnd, Ms: w.ms(s.EndNs), Tool: id}
 	if !w.redacted {
-		start.Args, end.Result = talk.JSON(s.text("gen_ai.tool.call.arguments")), talk.JSON(s.text("gen_ai.tool.call.result"))
+		start.Args, end.Result = chathistory.JSON(s.text("gen_ai.tool.call.arguments")), chathistory.JSON(s.text("gen_ai.tool.call.result"))
 	}
 	w.add(journal.Entry{Mark: start})
 	w.add(journal.Entry{Mark: end})

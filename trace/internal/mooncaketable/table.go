@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Foreign lists fields that identify similar formats with a different time unit, block size, prompt
@@ -114,7 +114,7 @@ func findSheet(head []byte, skipped int32) *sheet {
 	s.others = make([]string, len(h.Keys))
 	for i, key := range h.Keys {
 		s.fields = append(s.fields, fieldOf[key])
-		if fieldOf[key] == "" && reading.LookOf(h.Names[i]) != reading.LikeNothing {
+		if fieldOf[key] == "" && readerkit.LookOf(h.Names[i]) != readerkit.LikeNothing {
 			s.others[i] = s.value(h.Names[i], i)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -148,7 +148,7 @@ func scopeOfSweep(lab *sweep.Lab, base *config.Base, g sweep.Grid) *Scope {
 		return nil
 	}
 	t := lab.Trace(b)
-	if t.Header().Format == assumed.Format { // the lab has drawn it without the load, on which the spread of its lengths depends
+	if t.Header().Format == frommeans.Format { // the lab has drawn it without the load, on which the spread of its lengths depends
 		t, err = b.OpenTrace()
 	}
 	if err != nil {

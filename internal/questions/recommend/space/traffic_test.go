@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -45,7 +45,7 @@ func taskAt(ms float64, lengths ...int32) *trace.Task {
 func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 	lengths := trace.Header{Depth: trace.Lengths}
 	log := []*trace.Task{taskAt(0, 300, 1), taskAt(1, 100, 50), taskAt(2, 900, 7)}
-	single, drawn := trace.Of(lengths, log...), trace.Of(trace.Header{Depth: trace.Lengths, Format: assumed.Format}, log...)
+	single, drawn := trace.Of(lengths, log...), trace.Of(trace.Header{Depth: trace.Lengths, Format: frommeans.Format}, log...)
 	steps := trace.Of(lengths, taskAt(0, 300, 1, 400, 2, 500, 3), taskAt(1, 100, 50))
 	for _, c := range []struct {
 		trace     trace.Trace

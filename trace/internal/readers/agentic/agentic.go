@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name, and Schema the value of its header's "schema" field.
@@ -24,7 +24,7 @@ const (
 )
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, IDs: trace.IDsFile, IDsCover: trace.CoverStarted,
 		Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsWhole}}
 	head, err := inputs[0].Head()
@@ -36,7 +36,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		return openLegacy(inputs, h, o)
 	}
 	plays := &plays{first: map[string]ordinal{}}
-	f := reading.Format[weave.Row]{Header: h, Begin: begin, Parse: plays.parse, Label: (*weave.Row).Label, Build: plays.build}
+	f := readerkit.Format[taskgraph.Row]{Header: h, Begin: begin, Parse: plays.parse, Label: (*taskgraph.Row).Label, Build: plays.build}
 	t, err := f.Open(inputs, o)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	return t, plays.check()
 }
 
-func begin(p *reading.Pass, v jsonrow.Value) bool {
+func begin(p *readerkit.Pass, v jsonrow.Value) bool {
 	if !v.Get("schema").Exists() {
 		message := usererr.New("the file does not begin with a header").Remedy("Add a first line whose schema is %s.", Schema)
 		v.Get("schema").Refuse("nothing", "a header line with the schema "+Schema, message)
@@ -74,14 +74,14 @@ func (o ordinal) String() string {
 	return fmt.Sprint(o.value)
 }
 
-func (s *plays) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
+func (s *plays) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
 	r.At = p.At
 	r.Task = v.Get("play_id").Name()
 	r.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
 	r.StartMs = v.Get("not_before_ms").Millis()
 	p.Record(&r.Node, r.StartMs, math.NaN(), r.StartMs+v.Opt("recorded_api_time_ms").Millis())
 	for _, d := range v.Opt("dependencies").List() {
-		e := trace.Edge{DelayMs: reading.Known(d.Opt("delay_ms").Millis(), 0)}
+		e := trace.Edge{DelayMs: readerkit.Known(d.Opt("delay_ms").Millis(), 0)}
 		d.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
 		if d.Opt("trigger").Word("completion", "dispatch") == "dispatch" {
 			e.Trigger = trace.Dispatch
@@ -103,13 +103,13 @@ func (s *plays) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
 	return nil
 }
 
-func (s *plays) build(_ *reading.Pass, rows []weave.Row, t *trace.Task) error {
-	index, err := weave.Index(rows, "request_id")
+func (s *plays) build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
+	index, err := taskgraph.Index(rows, "request_id")
 	if err != nil {
 		return err
 	}
 	t.ID, t.Ordinal = rows[0].Task, max(0, s.first[rows[0].Task].value)
-	return weave.Graph(t, rows, index, "dependencies")
+	return taskgraph.Graph(t, rows, index, "dependencies")
 }
 
 // check requires that no play has an ordinal, or that the plays are numbered from 0.

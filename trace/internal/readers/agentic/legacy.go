@@ -5,37 +5,37 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
-func openLegacy(inputs []*trace.Input, h trace.Header, o reading.Options) (trace.Trace, error) {
-	links := reading.Links{}
-	err := reading.Scan(inputs, func(v jsonrow.Value) {
-		links.Connect(v.Opt("request_id").Text(), reading.Texts(v.Opt("wait_for"))...)
+func openLegacy(inputs []*trace.Input, h trace.Header, o readerkit.Options) (trace.Trace, error) {
+	links := readerkit.Links{}
+	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
+		links.Connect(v.Opt("request_id").Text(), readerkit.Texts(v.Opt("wait_for"))...)
 	})
 	if err != nil {
 		return nil, err
 	}
 	links.Settle()
-	parse := func(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
+	parse := func(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
 		r.At = p.At
 		r.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
-		r.Sources = reading.Texts(v.Opt("wait_for"))
+		r.Sources = readerkit.Texts(v.Opt("wait_for"))
 		r.Task, r.StartMs = links.Group(r.Node.ID), v.Opt("timestamp", "created_time").Millis()
 		p.Record(&r.Node, r.StartMs, math.NaN(), math.NaN())
-		delay := reading.Known(v.Opt("delay", "delay_ms").Millis(), 0) + reading.Known(v.Opt("tool_wait_ms").Millis(), 0)
+		delay := readerkit.Known(v.Opt("delay", "delay_ms").Millis(), 0) + readerkit.Known(v.Opt("tool_wait_ms").Millis(), 0)
 		for range r.Sources {
 			r.Node.After, r.StartMs = append(r.Node.After, trace.Edge{DelayMs: delay}), math.NaN()
 		}
 		return nil
 	}
-	f := reading.Format[weave.Row]{Header: h, Parse: parse, Label: (*weave.Row).Label, Build: buildLegacy}
+	f := readerkit.Format[taskgraph.Row]{Header: h, Parse: parse, Label: (*taskgraph.Row).Label, Build: buildLegacy}
 	return f.Open(inputs, o)
 }
 
-func buildLegacy(_ *reading.Pass, rows []weave.Row, t *trace.Task) error {
-	index, err := weave.Index(rows, "request_id")
+func buildLegacy(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
+	index, err := taskgraph.Index(rows, "request_id")
 	if err != nil {
 		return err
 	}
@@ -44,5 +44,5 @@ func buildLegacy(_ *reading.Pass, rows []weave.Row, t *trace.Task) error {
 			t.ID = id
 		}
 	}
-	return weave.Graph(t, rows, index, "wait_for")
+	return taskgraph.Graph(t, rows, index, "wait_for")
 }

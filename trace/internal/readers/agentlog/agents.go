@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Tools of both programs that start a sub-agent, that wait for one that runs in the background, and
@@ -26,7 +26,7 @@ const spawnDelayMs = 60e3
 
 // runner is an agent that has made a call.
 type runner struct {
-	*weave.Owner
+	*taskgraph.Owner
 	parent   *runner
 	latest   *call
 	answered []*runner // sub-agents with an answer that no call of this agent has read
@@ -150,7 +150,7 @@ func (b *builder) await(n *trace.Node, node int32) {
 		for i := range n.After {
 			n.After[i].DelayMs = 0
 		}
-		edge.DelayMs = weave.Gap(endMs(node), tasks.Recorded(n).StartMs)
+		edge.DelayMs = taskgraph.Gap(endMs(node), tasks.Recorded(n).StartMs)
 	}
 	n.After = append(slices.Clip(n.After), edge)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Claude is the name of Claude Code's format: the transcripts in ~/.claude/projects. Each row names
@@ -32,7 +32,7 @@ var claudeCounts = []count{
 }
 
 // OpenClaude validates Claude Code's transcripts and returns their trace.
-func OpenClaude(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
+func OpenClaude(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	l := newLog(Claude)
 	return l.read(inputs, &claude{log: l, messages: map[uint64]*message{}, failed: map[uint64]bool{}, launched: map[*agent]bool{}})
 }
@@ -91,10 +91,10 @@ func (c *claude) row(kind string, v jsonrow.Value) bool {
 		c.input(v, &h)
 	case "attachment": // how a notification reaches an agent in the middle of its turn
 		if a := v.Opt("attachment"); a.IsObject() && h.notify(a.Opt("prompt")) {
-			h.ms = max(h.ms, reading.Known(v.Opt("timestamp").Date(), 0))
+			h.ms = max(h.ms, readerkit.Known(v.Opt("timestamp").Date(), 0))
 		}
 	case "system":
-		h.ms = max(h.ms, reading.Known(v.Opt("timestamp").Date(), 0))
+		h.ms = max(h.ms, readerkit.Known(v.Opt("timestamp").Date(), 0))
 		if v.Opt("subtype").Text() == "compact_boundary" {
 			h.rewritten = true
 		}

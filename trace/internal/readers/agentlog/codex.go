@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Codex is the name of Codex's format: the rollouts in ~/.codex/sessions (RolloutLine, SessionMeta and
@@ -34,7 +34,7 @@ var codexCounts = []count{
 const copyGapMs, spawnGapMs = 500, 100
 
 // OpenCodex validates Codex's rollouts and returns their trace.
-func OpenCodex(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
+func OpenCodex(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	l := newLog(Codex)
 	return l.read(inputs, &codex{log: l, reports: map[*agent][]*report{}})
 }

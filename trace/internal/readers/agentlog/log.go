@@ -30,7 +30,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // agent is a session, a sub-agent or a fork. Its calls follow each other.
@@ -102,9 +102,9 @@ type log struct {
 	words   map[string]string // names of models and tools, stored once
 	running map[uint64]*tool  // by id, until the result
 
-	unknown      map[string]int // rows by type
-	unknownUsage int            // such rows with token counts
-	unread       reading.Unread // counts in usage objects
+	unknown      map[string]int   // rows by type
+	unknownUsage int              // such rows with token counts
+	unread       readerkit.Unread // counts in usage objects
 	usages       int
 	compactions  int
 	report       trace.Report // takes notes and rows left out
@@ -114,7 +114,7 @@ type log struct {
 var includedCounts = regexp.MustCompile(`^(cache_write_input_tokens|claude_cache_creation_\w+)$`)
 
 func newLog(format string) *log {
-	return &log{format: format, unread: reading.Unread{Known: includedCounts},
+	return &log{format: format, unread: readerkit.Unread{Known: includedCounts},
 		byName: map[string]*agent{}, words: map[string]string{}, running: map[uint64]*tool{}, unknown: map[string]int{}}
 }
 
@@ -279,7 +279,7 @@ type count struct {
 
 // tokens applies the usage rules to the counts in v. An absent count is 0.
 func (l *log) tokens(v jsonrow.Value, counts []count) usage.Tokens {
-	if reading.InSample(l.usages) {
+	if readerkit.InSample(l.usages) {
 		for key, value := range gjson.ParseBytes(v.Raw()).ForEach {
 			if value.Type == gjson.Number && !slices.ContainsFunc(counts, func(c count) bool { return c.name == key.Str }) {
 				l.unread.See(key.Str, []byte(value.Raw))
@@ -342,7 +342,7 @@ func (l *log) remarks() {
 	}
 	l.remark(rows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
 	l.warn(l.unknownUsage, "row", " of an unknown type with token counts: calls may be missing")
-	for _, note := range l.unread.Notes(l.format, reading.SplitByModel) {
+	for _, note := range l.unread.Notes(l.format, readerkit.SplitByModel) {
 		l.report.AddNote(note)
 	}
 	l.remark(l.torn.last, "half-written last line", " skipped")

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // personTools are the tools of both programs that wait for a person.
@@ -115,17 +115,17 @@ func newTrace(h trace.Header, r trace.Report, sessions []*session) trace.Trace {
 
 // builder makes the task of one session.
 type builder struct {
-	pass     *reading.Pass
+	pass     *readerkit.Pass
 	task     *trace.Task
 	originMs float64
-	nobody   *weave.Owner // starts the agents that have no caller
+	nobody   *taskgraph.Owner // starts the agents that have no caller
 	runners  map[*agent]*runner
 	nodes    map[*call]int32
 }
 
 func build(s *session, originMs float64, slab *trace.Slab) *trace.Task {
-	b := builder{pass: &reading.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, runners: map[*agent]*runner{}, nodes: map[*call]int32{}}
-	b.nobody = weave.Start(b.pass, b.task, s.name, b.ms(s.calls[0].startMs))
+	b := builder{pass: &readerkit.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, runners: map[*agent]*runner{}, nodes: map[*call]int32{}}
+	b.nobody = taskgraph.Start(b.pass, b.task, s.name, b.ms(s.calls[0].startMs))
 	for _, c := range s.calls {
 		b.add(c)
 	}
@@ -153,9 +153,9 @@ func (b *builder) add(c *call) {
 	b.pass.Details(&n).Model = c.model
 	b.pass.Record(&n, b.ms(c.startMs), math.NaN(), b.ms(c.endMs))
 	messenger, woken := b.nodes[r.messenger(c)]
-	before := weave.Unknown
+	before := taskgraph.Unknown
 	if c.afterPerson && !woken {
-		before = weave.Person
+		before = taskgraph.Person
 	}
 	added := r.Call(n, before)
 	if joined { // a sub-agent that an earlier call started does not wait for the latest one
@@ -192,9 +192,9 @@ func (b *builder) runTools(r *runner, goesOn bool) (joined bool) {
 				r.Join(child.Owner, 0)
 			}
 		}
-		what := weave.Tool
+		what := taskgraph.Tool
 		if slices.Contains(personTools, t.name) {
-			what = weave.Person
+			what = taskgraph.Person
 		}
 		if !replaced && !math.IsNaN(t.endMs) {
 			r.Run(what, t.name, b.ms(t.startMs), t.endMs-t.startMs)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // The names of the formats.
@@ -33,7 +33,7 @@ type conversation struct {
 }
 
 type turn struct {
-	messages         []*talk.Message
+	messages         []*chatcalls.Message
 	tools            json.RawMessage
 	model            string
 	output           int32
@@ -56,15 +56,15 @@ type round struct {
 }
 
 // Open validates multi-turn or single-turn files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return (&corpus{options: o}).open(Name, inputs)
 }
 
 // OpenDAG validates dag_jsonl files and returns their trace. Each root session is a task. Sessions
 // stay in memory, since several tasks may spawn the same one.
-func OpenDAG(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	s := &corpus{options: o, sessions: map[string]*conversation{}, isChild: map[string]bool{}, first: reading.Names{}}
-	err := reading.Scan(inputs, func(v jsonrow.Value) {
+func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	s := &corpus{options: o, sessions: map[string]*conversation{}, isChild: map[string]bool{}, first: readerkit.Names{}}
+	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
 		c := read(v)
 		s.sessions[c.id] = &c
 		for _, child := range c.children() {
@@ -82,15 +82,15 @@ func OpenDAG(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 }
 
 type corpus struct {
-	options  reading.Options
+	options  readerkit.Options
 	sessions map[string]*conversation // nil unless the format is DAG
 	isChild  map[string]bool
-	first    reading.Names
+	first    readerkit.Names
 }
 
 func (s *corpus) open(name string, inputs []*trace.Input) (trace.Trace, error) {
-	f := reading.Format[conversation]{
-		Header: talk.Header(name, "ms", trace.PromptsAdded), Parse: s.parse, Build: s.build,
+	f := readerkit.Format[conversation]{
+		Header: chatcalls.Header(name, "ms", trace.PromptsAdded), Parse: s.parse, Build: s.build,
 		Label: func(c *conversation) trace.Label {
 			return trace.Label{Task: c.id, Named: true, TimeMs: trace.Untimed()}
 		},
@@ -98,7 +98,7 @@ func (s *corpus) open(name string, inputs []*trace.Input) (trace.Trace, error) {
 	return f.Open(inputs, s.options)
 }
 
-func (s *corpus) parse(p *reading.Pass, v jsonrow.Value, c *conversation) error {
+func (s *corpus) parse(p *readerkit.Pass, v jsonrow.Value, c *conversation) error {
 	*c = read(v)
 	c.at, c.id = p.At, cmp.Or(c.id, p.RowName())
 	for _, child := range c.children() {

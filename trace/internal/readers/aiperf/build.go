@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // maxNodes limits the size of a task, since nested rounds multiply.
@@ -21,7 +21,7 @@ const maxNodes = 100_000
 // builder expands a root conversation into a task.
 type builder struct {
 	*corpus
-	pass    *reading.Pass
+	pass    *readerkit.Pass
 	task    *trace.Task
 	line    int32
 	runs    map[string]int // runs so far, by session
@@ -31,16 +31,16 @@ type builder struct {
 
 // history is the context for a session's next turn.
 type history struct {
-	thread   talk.Thread
-	messages []*talk.Message
+	thread   chatcalls.Thread
+	messages []*chatcalls.Message
 }
 
-func (s *corpus) build(p *reading.Pass, rows []conversation, t *trace.Task) error {
+func (s *corpus) build(p *readerkit.Pass, rows []conversation, t *trace.Task) error {
 	c := rows[0]
 	for _, more := range rows[1:] {
 		c.turns = append(c.turns, more.turns...)
 	}
-	if c.mode != reading.WholeTurns {
+	if c.mode != readerkit.WholeTurns {
 		c.turns = hoistSystem(c.turns)
 	}
 	t.ID, t.ReleaseMs = c.id, trace.Untimed()
@@ -103,10 +103,10 @@ func (b *builder) session(c *conversation, name string, h history, after []int32
 	for i, t := range c.turns {
 		n := b.call(&t, fmt.Sprintf("%s:%d", name, i), c.mode, &h)
 		n.Session, n.Turn = name, int32(i)
-		edge := trace.Edge{DelayMs: reading.Known(t.delayMs, 0)}
+		edge := trace.Edge{DelayMs: readerkit.Known(t.delayMs, 0)}
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {
-			edge = trace.Edge{DelayMs: weave.Gap(c.turns[i-1].startMs, t.startMs), Inferred: true}
-			b.pass.Note(weave.NoteServiceTime)
+			edge = trace.Edge{DelayMs: taskgraph.Gap(c.turns[i-1].startMs, t.startMs), Inferred: true}
+			b.pass.Note(taskgraph.NoteServiceTime)
 		}
 		after = b.add(n, slices.Concat(after, joins[i]), edge)
 		for _, branch := range t.branches {
@@ -122,17 +122,17 @@ func (b *builder) session(c *conversation, name string, h history, after []int32
 
 // call builds the call of a turn and appends the turn to h.
 func (b *builder) call(t *turn, id, mode string, h *history) trace.Node {
-	n := trace.Node{ID: id, OutputTokens: talk.OutputLength(b.pass, t.output, b.options)}
+	n := trace.Node{ID: id, OutputTokens: chatcalls.OutputLength(b.pass, t.output, b.options)}
 	if t.media {
 		b.pass.Note("turns whose images, audio or video are not replayed")
 	}
-	if mode == reading.WholeTurns {
+	if mode == readerkit.WholeTurns {
 		h.messages = nil
 	}
 	h.messages = slices.Concat(h.messages, t.messages)
 	h.thread.Add(b.pass, &n, h.messages, t.tools, nil)
-	if mode != reading.DeltasWithResponses {
-		h.messages = append(h.messages, &talk.Message{Role: talk.Assistant, Content: json.RawMessage(`""`), OutputOf: id})
+	if mode != readerkit.DeltasWithResponses {
+		h.messages = append(h.messages, &chatcalls.Message{Role: chatcalls.Assistant, Content: json.RawMessage(`""`), OutputOf: id})
 	}
 	n.Details.Model = t.model
 	b.pass.Record(&n, t.startMs, math.NaN(), math.NaN())

@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 func read(v jsonrow.Value) conversation {
-	c := conversation{id: v.Opt("session_id").Text(), mode: reading.ContextMode(v), before: reading.Texts(v.Opt("pre_session_spawns"))}
+	c := conversation{id: v.Opt("session_id").Text(), mode: readerkit.ContextMode(v), before: readerkit.Texts(v.Opt("pre_session_spawns"))}
 	turns := v.Opt("turns").List()
 	switch {
 	case v.Opt("orchestrator").Bool():
@@ -20,7 +20,7 @@ func read(v jsonrow.Value) conversation {
 	case !v.Opt("turns").Exists():
 		turns = []jsonrow.Value{v}
 		if !v.Opt("text_input").Exists() {
-			c.mode = cmp.Or(c.mode, reading.WholeTurns)
+			c.mode = cmp.Or(c.mode, readerkit.WholeTurns)
 		}
 	case len(turns) == 0:
 		v.Get("turns").Fail("a list of at least one turn")
@@ -33,12 +33,12 @@ func read(v jsonrow.Value) conversation {
 }
 
 func readTurn(v jsonrow.Value) turn {
-	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), output: cmp.Or(talk.Limit(v), talk.Limit(v.Opt("extra")))}
+	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), output: cmp.Or(chatcalls.Limit(v), chatcalls.Limit(v.Opt("extra")))}
 	if payload := v.Opt("payload"); payload.Exists() {
-		v, t.output = payload, cmp.Or(t.output, talk.Limit(payload))
+		v, t.output = payload, cmp.Or(t.output, chatcalls.Limit(payload))
 	}
-	t.messages = talk.ReadAll(v.Opt("messages"))
-	t.tools = talk.List(v.Opt("tools"))
+	t.messages = chatcalls.ReadAll(v.Opt("messages"))
+	t.tools = chatcalls.List(v.Opt("tools"))
 	t.model = v.Opt("model").Text()
 	t.media = slices.ContainsFunc([]string{"image", "audio", "video"}, func(name string) bool { return v.Opt(name, name+"s").Exists() })
 	if t.messages != nil {
@@ -47,7 +47,7 @@ func readTurn(v jsonrow.Value) turn {
 	var texts []string
 	for _, text := range v.Opt("texts").List() {
 		if text.IsObject() {
-			texts = append(texts, reading.Texts(text.Get("contents"))...)
+			texts = append(texts, readerkit.Texts(text.Get("contents"))...)
 		} else {
 			texts = append(texts, text.Text())
 		}
@@ -55,7 +55,7 @@ func readTurn(v jsonrow.Value) turn {
 	if text := v.Get("text", "text_input"); text.Exists() || texts == nil && !t.media {
 		texts = []string{text.Text()}
 	}
-	t.messages = []*talk.Message{talk.Text(cmp.Or(v.Opt("role").Text(), talk.User), strings.Join(texts, "\n"))}
+	t.messages = []*chatcalls.Message{chatcalls.Text(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
 	t.onlySystem = t.messages[0].Role == system && !t.media &&
 		!slices.ContainsFunc([]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"}, func(name string) bool { return v.Opt(name).Exists() })
 	return t
@@ -87,7 +87,7 @@ func readBranches(v jsonrow.Value, turn, turns int) (all []branch) {
 }
 
 func readRounds(v jsonrow.Value) (all []round) {
-	usual := reading.Known(v.Opt("think_time_ms").Millis(), 0)
+	usual := readerkit.Known(v.Opt("think_time_ms").Millis(), 0)
 	rounds := []jsonrow.Value{v}
 	repeat := 1
 	thinkMs := usual
@@ -97,12 +97,12 @@ func readRounds(v jsonrow.Value) (all []round) {
 		repeat = max(1, int(field.Int(1, maxNodes)))
 	}
 	for _, r := range rounds {
-		children := reading.Texts(r.Get("spawns"))
+		children := readerkit.Texts(r.Get("spawns"))
 		if len(children) == 0 {
 			r.Get("spawns").Fail("a list of at least one session")
 		}
 		all = append(all, round{thinkMs, children})
-		thinkMs = reading.Known(r.Opt("think_time_ms").Millis(), usual)
+		thinkMs = readerkit.Known(r.Opt("think_time_ms").Millis(), usual)
 	}
 	return slices.Repeat(all, repeat)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/flat"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Writer writes AIPerf's mooncake_trace rows. AIPerf builds a prompt from the whole context
@@ -51,7 +51,7 @@ func (w *Writer) Write(t *trace.Task) error {
 				sessions[u.Session] += "#" + strconv.Itoa(u.Number)
 				w.Lose(true, "after")
 			}
-			if ms := reading.Known(u.TimeMs, u.DueMs); !math.IsNaN(ms) {
+			if ms := readerkit.Known(u.TimeMs, u.DueMs); !math.IsNaN(ms) {
 				w.line.Time("timestamp", ms)
 			}
 		}
@@ -59,7 +59,7 @@ func (w *Writer) Write(t *trace.Task) error {
 		w.line.Int("output_length", int64(n.OutputTokens))
 		w.content(n, context)
 		w.line.Optional("session_id", sessions[u.Session])
-		w.line.Text("context_mode", reading.Deltas)
+		w.line.Text("context_mode", readerkit.Deltas)
 		w.Lose(n.Priority != 0, "priority")
 		w.Lose(n.Details != nil && n.Details.StrictPriority != 0, "strict_priority")
 		w.Lose(n.Details != nil && n.Details.Class != "", "class")

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/flat"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // dagWriter writes dag_jsonl: one session per line, sub-agents as spawns or forks.
@@ -72,7 +72,7 @@ func (w *dagWriter) Write(t *trace.Task) error {
 		} else {
 			turn.row = turns[u.Previous.ID].row
 			if !turn.continues {
-				turn.row.Mode = reading.WholeTurns
+				turn.row.Mode = readerkit.WholeTurns
 			}
 		}
 		w.connect(t, u.Node, 0, turn, turns, map[int32]bool{})

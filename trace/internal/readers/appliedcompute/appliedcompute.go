@@ -8,20 +8,20 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "applied-compute"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, Reading: trace.Reading{Unit: "s", Prompts: trace.PromptsAdded}}
-	return reading.Tasks(h, parse).Open(inputs, o)
+	return readerkit.Tasks(h, parse).Open(inputs, o)
 }
 
-func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	turns := int(v.Get("num_turns").Count())
 	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(turns, "as num_turns says")...)
 	outputs := append(v.Get("assistant_response_length").ListOf(turns, "as num_turns says"), v.Get("final_assistant_response_length"))
@@ -30,15 +30,15 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 	if p.Failed() {
 		return nil
 	}
-	o := weave.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
+	o := taskgraph.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
 	for i, input := range inputs {
 		n := p.Call("", input.Tokens(), outputs[i].Tokens())
 		if !o.Keep(&n, o.Context()) {
-			input.Fail(weave.WantShorter)
+			input.Fail(taskgraph.WantShorter)
 		}
-		o.Call(n, weave.Unknown)
+		o.Call(n, taskgraph.Unknown)
 		if i < turns {
-			o.Run(weave.Tool, "", math.NaN(), tools[i].Seconds())
+			o.Run(taskgraph.Tool, "", math.NaN(), tools[i].Seconds())
 		}
 	}
 	return nil

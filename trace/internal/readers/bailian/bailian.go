@@ -9,17 +9,17 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "bailian"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	c := chats{map[string]string{}, reading.Links{}}
-	err := reading.Scan(inputs, func(v jsonrow.Value) { c.parents[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text() })
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	c := chats{map[string]string{}, readerkit.Links{}}
+	err := readerkit.Scan(inputs, func(v jsonrow.Value) { c.parents[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text() })
 	if err != nil {
 		return nil, err
 	}
@@ -29,10 +29,10 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		}
 	}
 	c.links.Settle()
-	f := reading.Format[weave.Row]{
+	f := readerkit.Format[taskgraph.Row]{
 		Header: trace.Header{Format: Name, BlockSize: 16, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "s", Origin: "0", Prompts: trace.PromptsWhole}},
-		Parse: c.parse, Label: (*weave.Row).Label, Build: build,
+		Parse: c.parse, Label: (*taskgraph.Row).Label, Build: build,
 	}
 	return f.Open(inputs, o)
 }
@@ -40,10 +40,10 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 // chats holds the parent links collected in a first pass. A request's group is its root.
 type chats struct {
 	parents map[string]string
-	links   reading.Links
+	links   readerkit.Links
 }
 
-func (c chats) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
+func (c chats) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
 	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Tokens(), v.Get("output_length").Tokens())
 	n.Session = c.links.Group(n.ID)
 	r.At = p.At
@@ -55,7 +55,7 @@ func (c chats) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
 	parent := v.Opt("parent_chat_id").Text()
 	if _, ok := c.parents[parent]; ok {
 		r.Sources, n.After = []string{parent}, p.Slab.Edges(1)
-		p.Note(weave.NoteServiceTime)
+		p.Note(taskgraph.NoteServiceTime)
 	} else if parent != "" && parent != "-1" {
 		p.Note("requests whose parent is not in the trace, taken as roots")
 	}
@@ -63,18 +63,18 @@ func (c chats) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
 	return nil
 }
 
-func build(_ *reading.Pass, rows []weave.Row, t *trace.Task) error {
-	slices.SortStableFunc(rows, func(a, b weave.Row) int { return cmp.Compare(a.StartMs, b.StartMs) })
-	index, err := weave.Index(rows, "chat_id")
+func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
+	slices.SortStableFunc(rows, func(a, b taskgraph.Row) int { return cmp.Compare(a.StartMs, b.StartMs) })
+	index, err := taskgraph.Index(rows, "chat_id")
 	if err != nil {
 		return err
 	}
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded
-			r.Node.After[0], r.StartMs = trace.Edge{DelayMs: weave.Gap(parent.StartMs, r.StartMs), Inferred: true}, math.NaN()
+			r.Node.After[0], r.StartMs = trace.Edge{DelayMs: taskgraph.Gap(parent.StartMs, r.StartMs), Inferred: true}, math.NaN()
 		}
 	}
 	t.ID = rows[0].Task
-	return weave.Graph(t, rows, index, "parent_chat_id")
+	return taskgraph.Graph(t, rows, index, "parent_chat_id")
 }

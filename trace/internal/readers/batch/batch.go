@@ -6,22 +6,22 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Name is the format's name.
 const Name = "openai-batch"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	return reading.Tasks(talk.Header(Name, "", trace.PromptsWhole), func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	return readerkit.Tasks(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		body := v.Get("body")
-		c := talk.Call{API: "chat", Tools: talk.List(body.Opt("tools"))}
+		c := chatcalls.Call{API: "chat", Tools: chatcalls.List(body.Opt("tools"))}
 		switch url := v.Opt("url").Text(); {
 		case url == "" || strings.HasSuffix(url, "/chat/completions"):
-			c.Messages = talk.ReadAll(body.Get("messages"))
+			c.Messages = chatcalls.ReadAll(body.Get("messages"))
 		case strings.HasSuffix(url, "/completions"):
 			c.API, c.Prompt = "completions", body.Get("prompt").Text()
 		case strings.HasSuffix(url, "/responses"):
@@ -29,7 +29,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		default:
 			return trace.LeaveOut("not a text generation request")
 		}
-		n := p.Call(v.Get("custom_id").Name(), 0, talk.OutputLength(p, talk.Limit(body), o))
+		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.Limit(body), o))
 		p.Details(&n).Model = body.Opt("model").Text()
 		c.Set(p, &n)
 		p.Single(t, trace.Untimed(), n)
@@ -37,13 +37,13 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	}).Open(inputs, o)
 }
 
-func responsesInput(body jsonrow.Value) (messages []*talk.Message) {
+func responsesInput(body jsonrow.Value) (messages []*chatcalls.Message) {
 	if text := body.Opt("instructions").Text(); text != "" {
-		messages = append(messages, talk.Text("system", text))
+		messages = append(messages, chatcalls.Text("system", text))
 	}
 	input := body.Get("input")
 	if input.IsText() {
-		return append(messages, talk.Text(talk.User, input.Text()))
+		return append(messages, chatcalls.Text(chatcalls.User, input.Text()))
 	}
-	return append(messages, talk.ReadAll(input)...)
+	return append(messages, chatcalls.ReadAll(input)...)
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
@@ -21,12 +21,12 @@ const Origin = "midnight of day one"
 var columns = []string{"Timestamp", "Request tokens", "Response tokens"}
 
 // Sniff reports whether head starts such a table.
-func Sniff(head []byte) bool { return reading.HasColumns(head, columns...) }
+func Sniff(head []byte) bool { return readerkit.HasColumns(head, columns...) }
 
 // HasSessions reports whether a file has a column of the third release.
 func HasSessions(in *trace.Input) bool {
 	head, _ := in.Head() // validation reports an unreadable file
-	return reading.HasColumns(head, "Session ID") || reading.HasColumns(head, "Elapsed time")
+	return readerkit.HasColumns(head, "Session ID") || readerkit.HasColumns(head, "Elapsed time")
 }
 
 type row struct {
@@ -35,8 +35,8 @@ type row struct {
 }
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
-	f := reading.Format[row]{
+func Open(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
+	f := readerkit.Format[row]{
 		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "s", Origin: Origin, Prompts: trace.PromptsWhole}},
 		Label:  func(r *row) trace.Label { return trace.Label{Task: r.call.Session, TimeMs: r.startMs} },
 		Build:  build,
@@ -44,7 +44,7 @@ func Open(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
 	return f.OpenTable(inputs, columns, parse)
 }
 
-func parse(p *reading.Pass, c *reading.Cells, r *row) error {
+func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	n := p.Call("", c.Count("Request tokens"), c.Count("Response tokens"))
 	r.startMs = c.Time("Timestamp", 1000)
 	n.Session = c.Text("Session ID")
@@ -63,16 +63,16 @@ func parse(p *reading.Pass, c *reading.Cells, r *row) error {
 	return nil
 }
 
-func build(p *reading.Pass, rows []row, t *trace.Task) error {
+func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.startMs, b.startMs) })
 	first := &rows[0]
 	if first.call.Session == "" {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
-	o := weave.Start(p, t, first.call.Session, first.startMs)
+	o := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for _, r := range rows {
-		o.Call(r.call, weave.Person)
+		o.Call(r.call, taskgraph.Person)
 	}
 	return nil
 }

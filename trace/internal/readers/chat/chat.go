@@ -9,46 +9,46 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "chat"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	names := reading.Names{}
-	return reading.Tasks(talk.Header(Name, "", trace.PromptsWhole), func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	names := readerkit.Names{}
+	return readerkit.Tasks(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		if v.IsList() {
-			return build(p, t, p.RowName(), talk.ReadAll(v), nil)
+			return build(p, t, p.RowName(), chatcalls.ReadAll(v), nil)
 		}
 		id := names.Unique(p, cmp.Or(v.Opt("id").Text(), v.Opt("conversation_id").Text(), v.Opt("session_id").Text()))
-		messages := talk.ReadAll(v.Get("messages", "conversations", "conversation"))
+		messages := chatcalls.ReadAll(v.Get("messages", "conversations", "conversation"))
 		if system := v.Opt("system").Text(); system != "" {
-			messages = slices.Insert(messages, 0, talk.Text("system", system))
+			messages = slices.Insert(messages, 0, chatcalls.Text("system", system))
 		}
-		return build(p, t, id, messages, talk.List(v.Opt("tools")))
+		return build(p, t, id, messages, chatcalls.List(v.Opt("tools")))
 	}).Open(inputs, o)
 }
 
-func build(p *reading.Pass, t *trace.Task, id string, messages []*talk.Message, tools json.RawMessage) error {
-	o := weave.Start(p, t, id, trace.Untimed())
-	var thread talk.Thread
-	var answer *talk.Message
+func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Message, tools json.RawMessage) error {
+	o := taskgraph.Start(p, t, id, trace.Untimed())
+	var thread chatcalls.Thread
+	var answer *chatcalls.Message
 	for i, m := range messages {
 		switch {
-		case m.Role == talk.Assistant && i > 0:
-			if answer != nil && messages[i-1].Role == talk.User {
-				o.Run(weave.Person, "", math.NaN(), 0)
+		case m.Role == chatcalls.Assistant && i > 0:
+			if answer != nil && messages[i-1].Role == chatcalls.User {
+				o.Run(taskgraph.Person, "", math.NaN(), 0)
 			}
-			thread.Add(p, o.Call(p.Call("", 0, 0), weave.Unknown), messages[:i], tools, m)
+			thread.Add(p, o.Call(p.Call("", 0, 0), taskgraph.Unknown), messages[:i], tools, m)
 			answer = m
-		case m.Role == talk.Tool && answer != nil:
+		case m.Role == chatcalls.Tool && answer != nil:
 			name, args := answer.ToolCall(m.ToolCallID)
-			d := p.Details(o.Run(weave.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
+			d := p.Details(o.Run(taskgraph.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
 			d.Args, d.Result = args, m.Content
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
@@ -52,7 +52,7 @@ func Synthesized(head []byte) (found bool) {
 }
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	tables := mooncaketable.Files{}
 	var declared mooncaketable.Declared
 	for _, in := range inputs {
@@ -62,7 +62,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		}
 	}
 	o.BlockSize = cmp.Or(o.BlockSize, declared.BlockSize)
-	f := reading.Format[row]{
+	f := readerkit.Format[row]{
 		Header: trace.Header{Format: Name, BlockSize: 512, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsAdded}},
 		Cut:   mooncaketable.Cut,
@@ -77,7 +77,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	return f.Open(inputs, o)
 }
 
-func parse(p *reading.Pass, v jsonrow.Value, r *row) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, r *row) error {
 	id := v.Opt("request_id").Text()
 	if id == "" && v.Opt("session_id").Text() == "" {
 		id = p.RowName()
@@ -85,12 +85,12 @@ func parse(p *reading.Pass, v jsonrow.Value, r *row) error {
 	p.BlockSize(v.Opt("block_size"))
 	r.at = p.At
 	r.call = p.MooncakeCall(id, v)
-	r.mode = reading.ContextMode(v)
+	r.mode = readerkit.ContextMode(v)
 	r.startMs, r.delayMs = v.Opt("timestamp", "created_time").Millis(), v.Opt("delay", "delay_ms").Millis()
 	return nil
 }
 
-func build(p *reading.Pass, rows []row, t *trace.Task) error {
+func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 	if !slices.ContainsFunc(rows, func(r row) bool { return math.IsNaN(r.startMs) }) {
 		slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.startMs, b.startMs) })
 	}
@@ -100,20 +100,20 @@ func build(p *reading.Pass, rows []row, t *trace.Task) error {
 		return nil
 	}
 	if first.delayMs > 0 {
-		return reading.DelayOnFirstTurn(first.at, first.delayMs)
+		return readerkit.DelayOnFirstTurn(first.at, first.delayMs)
 	}
-	o, mode := weave.Start(p, t, first.call.Session, first.startMs), ""
+	o, mode := taskgraph.Start(p, t, first.call.Session, first.startMs), ""
 	for i, r := range rows {
 		keep := o.Context()
 		mode = cmp.Or(r.mode, mode)
 		switch {
-		case i == 0 || mode == reading.WholeTurns || p.Header.Reading.Prompts == trace.PromptsWhole:
+		case i == 0 || mode == readerkit.WholeTurns || p.Header.Reading.Prompts == trace.PromptsWhole:
 			keep = 0
-		case mode == reading.DeltasWithResponses:
+		case mode == readerkit.DeltasWithResponses:
 			keep -= int(rows[i-1].call.OutputTokens)
 		}
 		if !o.Keep(&r.call, keep) {
-			return r.at.Fault("input_length", fmt.Sprint(r.call.InputTokens), weave.WantShorter)
+			return r.at.Fault("input_length", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
 		p.Record(&r.call, r.startMs, math.NaN(), math.NaN())
 		o.CallAfter(r.call, r.delayMs)

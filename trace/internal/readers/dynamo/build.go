@@ -8,8 +8,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // play is a task that is being built. Its edges are those of AISimulate 0.13's loader,
@@ -27,7 +27,7 @@ type session struct {
 	spawn           tool // the tool that started it, if recorded
 }
 
-func build(p *reading.Pass, events []event, t *trace.Task) error {
+func build(p *readerkit.Pass, events []event, t *trace.Task) error {
 	if e := &events[0]; e.session == "" {
 		p.Single(t, e.startMs, e.call)
 		return nil
@@ -43,14 +43,14 @@ func build(p *reading.Pass, events []event, t *trace.Task) error {
 		return events[0].at.Fault("event_type", "only tools", "a request in the session").Worded(message)
 	}
 	first := sessions[0].requests[0]
-	root := weave.Start(p, t, "dynamo-play:"+first.call.ID, first.startMs)
+	root := taskgraph.Start(p, t, "dynamo-play:"+first.call.ID, first.startMs)
 	for _, s := range sessions {
 		s.add(p, root.Spawn(s.requests[0].session))
 	}
 	for _, s := range sessions {
 		y.connect(s)
 	}
-	return weave.Sort(t, "agent_context", func(node int32) trace.Place { return cmp.Or(y.requests[t.Nodes[node].ID], first).at })
+	return taskgraph.Sort(t, "agent_context", func(node int32) trace.Place { return cmp.Or(y.requests[t.Nodes[node].ID], first).at })
 }
 
 // group sorts events into sessions and returns those with requests, earliest first.
@@ -84,10 +84,10 @@ func (y *play) session(name string) *session {
 
 // add adds the session's requests, each followed by the tools that started before the next. The next
 // request waits for the tools that ended in the pause before it.
-func (s *session) add(p *reading.Pass, o *weave.Owner) {
+func (s *session) add(p *readerkit.Pass, o *taskgraph.Owner) {
 	tools := s.tools
 	for i, r := range s.requests {
-		o.Call(r.call, weave.Unknown)
+		o.Call(r.call, taskgraph.Unknown)
 		r.node = o.Last()
 		nextMs := math.Inf(1)
 		if i+1 < len(s.requests) {
@@ -99,7 +99,7 @@ func (s *session) add(p *reading.Pass, o *weave.Owner) {
 				p.Note("tools before the first request of their session, not replayed")
 				continue
 			}
-			o.Run(weave.Tool, e.tool.name, e.startMs, e.endMs-e.startMs)
+			o.Run(taskgraph.Tool, e.tool.name, e.startMs, e.endMs-e.startMs)
 			if e.tool.background || e.endMs > nextMs || e.endMs < r.endMs {
 				o.Detach()
 			}
@@ -120,7 +120,7 @@ func (y *play) connect(s *session) {
 	if n := &y.task.Nodes[first.node]; source != nil {
 		n.NotBeforeMs = 0
 		n.After = append(n.After, trace.Edge{
-			From: source.node, Trigger: trace.Dispatch, DelayMs: weave.Gap(source.startMs, first.startMs),
+			From: source.node, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(source.startMs, first.startMs),
 			Inferred: !stated,
 		})
 	}
@@ -131,6 +131,6 @@ func (y *play) connect(s *session) {
 	}
 	if consumer != nil {
 		n := &y.task.Nodes[consumer.node]
-		n.After = append(n.After, trace.Edge{From: last.node, DelayMs: weave.Gap(last.endMs, consumer.startMs), Inferred: !stated})
+		n.After = append(n.After, trace.Edge{From: last.node, DelayMs: taskgraph.Gap(last.endMs, consumer.startMs), Inferred: !stated})
 	}
 }

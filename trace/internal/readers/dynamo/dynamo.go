@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Name is the format's name, and Schema the value of each event's "schema" field.
@@ -34,18 +34,18 @@ type tool struct {
 
 // sessions holds the session links collected in a first pass.
 type sessions struct {
-	links        reading.Links
+	links        readerkit.Links
 	withRequests map[string]bool
 }
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	s := &sessions{reading.Links{}, map[string]bool{}}
-	if err := reading.Scan(inputs, s.connect); err != nil {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	s := &sessions{readerkit.Links{}, map[string]bool{}}
+	if err := readerkit.Scan(inputs, s.connect); err != nil {
 		return nil, err
 	}
 	s.links.Settle()
-	f := reading.Format[event]{
+	f := readerkit.Format[event]{
 		Header: trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms since 1970", Origin: "first start", Prompts: trace.PromptsWhole}},
 		Parse: s.parse,
@@ -72,7 +72,7 @@ func (s *sessions) connect(v jsonrow.Value) {
 	s.links.Connect(session, agent.Opt("parent_session_id").Text(), v.Opt("tool").Opt("claude").Opt("child_session_id").Text())
 }
 
-func (s *sessions) parse(p *reading.Pass, v jsonrow.Value, e *event) error {
+func (s *sessions) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error {
 	v = unwrap(v)
 	v.Get("schema").Word(Schema)
 	kind := v.Get("event_type").Word("request_end", "tool_end", "tool_error", "request_payload", "tool_start")
@@ -95,10 +95,10 @@ func (s *sessions) parse(p *reading.Pass, v jsonrow.Value, e *event) error {
 	return nil
 }
 
-func (e *event) readRequest(p *reading.Pass, v jsonrow.Value) {
+func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 	receivedMs, totalMs := v.Opt("request_received_ms").Millis(), math.Round(v.Opt("total_time_ms").Millis())
-	e.startMs = p.Origin(max(0, reading.Known(receivedMs, e.endMs-totalMs, e.endMs)))
-	e.endMs = max(e.startMs, reading.Known(receivedMs+totalMs, e.endMs))
+	e.startMs = p.Origin(max(0, readerkit.Known(receivedMs, e.endMs-totalMs, e.endMs)))
+	e.endMs = max(e.startMs, readerkit.Known(receivedMs+totalMs, e.endMs))
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
 	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
@@ -111,8 +111,8 @@ func (e *event) readRequest(p *reading.Pass, v jsonrow.Value) {
 
 func (e *event) readTool(v jsonrow.Value) {
 	startMs, durationMs := v.Opt("started_at_unix_ms").Millis(), v.Opt("duration_ms").Millis()
-	e.endMs = reading.Known(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
-	e.startMs = reading.Known(startMs, e.endMs-durationMs, e.endMs)
+	e.endMs = readerkit.Known(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
+	e.startMs = readerkit.Known(startMs, e.endMs-durationMs, e.endMs)
 	claude := v.Opt("claude")
 	e.tool = &tool{
 		name: v.Opt("tool_class").Text(), source: claude.Opt("source_request_id").Text(),

@@ -8,36 +8,36 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "llmservingsim"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, Reading: trace.Reading{Unit: "ns", Origin: "0", Prompts: trace.PromptsWhole}}
-	return reading.Tasks(h, parse).Open(inputs, o)
+	return readerkit.Tasks(h, parse).Open(inputs, o)
 }
 
-func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	releaseMs, turns := v.Get("arrival_time_ns").Nanos(), v.Opt("sub_requests").List()
 	if len(turns) == 0 {
 		p.Single(t, releaseMs, call(p, p.RowName(), v))
 		return nil
 	}
-	o := weave.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
+	o := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
 	for _, next := range turns {
-		o.Call(call(p, "", next), weave.Unknown)
+		o.Call(call(p, "", next), taskgraph.Unknown)
 		if ms := next.Opt("tool_duration_ns").Nanos(); ms > 0 {
-			o.Run(weave.Tool, "", math.NaN(), ms)
+			o.Run(taskgraph.Tool, "", math.NaN(), ms)
 		}
 	}
 	return nil
 }
 
-func call(p *reading.Pass, id string, v jsonrow.Value) trace.Node {
+func call(p *readerkit.Pass, id string, v jsonrow.Value) trace.Node {
 	n := p.Call(id, v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 	n.Input, n.Output = p.Tokens(v.Opt("input_tok_ids"), n.InputTokens), p.Tokens(v.Opt("output_tok_ids"), n.OutputTokens)
 	if n.Input != nil {

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // agentSeparator separates a conversation from one of its sub-agents in the name of a session.
@@ -24,7 +24,7 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reading.Regroup(t, func(requests []*trace.Task) (all []*trace.Task) {
+	return readerkit.Regroup(t, func(requests []*trace.Task) (all []*trace.Task) {
 		byName, latest := map[string]*trace.Task{}, map[string]int32{}
 		for _, request := range requests {
 			n := request.Nodes[0]
@@ -55,9 +55,9 @@ func after(t *trace.Task, from int32, n *trace.Node) trace.Edge {
 	source, startMs := &t.Nodes[from], n.Details.Recorded.StartMs
 	r := source.Details.Recorded
 	if r.EndMs <= startMs {
-		return trace.Edge{From: from, DelayMs: weave.Gap(r.EndMs, startMs), Inferred: source.Session != n.Session}
+		return trace.Edge{From: from, DelayMs: taskgraph.Gap(r.EndMs, startMs), Inferred: source.Session != n.Session}
 	}
-	return trace.Edge{From: from, Trigger: trace.Dispatch, DelayMs: weave.Gap(r.StartMs, startMs), Inferred: true}
+	return trace.Edge{From: from, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(r.StartMs, startMs), Inferred: true}
 }
 
 // join makes a call of the main agent wait for the sub-agent calls that ran since its previous call.

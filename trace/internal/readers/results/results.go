@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // The names of the formats.
@@ -30,9 +30,9 @@ func header(name, unit, origin string) trace.Header {
 
 // OpenLLMServingSim reads the requests.jsonl of a vLLM run measured by LLMServingSim. Its
 // _ts fields are on a monotonic clock, so only their differences count.
-func OpenLLMServingSim(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	h, names := header(LLMServingSim, "s since 1970; s of another clock", "first row"), reading.Names{}
-	return reading.Tasks(h, func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	h, names := header(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.Names{}
+	return readerkit.Tasks(h, func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 		startMs := p.Origin(v.Get("arrival_time").Seconds())
 		offset := startMs - v.Opt("queued_ts").Seconds()
@@ -43,8 +43,8 @@ func OpenLLMServingSim(inputs []*trace.Input, o reading.Options) (trace.Trace, e
 }
 
 // OpenAIPerf reads profile_export.jsonl (AIPerf 0.13, MetricRecordInfo).
-func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	f := reading.Tasks(header(AIPerf, "ns since 1970", "first start"), func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	f := readerkit.Tasks(header(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		meta, metrics := v.Get("metadata"), v.Get("metrics")
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
@@ -82,7 +82,7 @@ func withOutputSoFar(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reading.Regroup(t, func(requests []*trace.Task) []*trace.Task {
+	return readerkit.Regroup(t, func(requests []*trace.Task) []*trace.Task {
 		var tokens, tookMs float64
 		for _, request := range requests {
 			n := &request.Nodes[0]
@@ -101,9 +101,9 @@ func withOutputSoFar(t trace.Trace, err error) (trace.Trace, error) {
 
 // OpenGuideLLM reads benchmarks.json (guidellm 0.8, GenerativeBenchmarksReport). The
 // benchmarks of a sweep follow each other as they ran.
-func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
+func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var stated limits
-	return stated.noteClosedLoop(withConversations(reading.Requests(inputs, header(GuideLLM, "s since 1970", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+	return stated.noteClosedLoop(withConversations(readerkit.Requests(inputs, header(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
 		var completed, others int
 		for _, b := range v.Get("benchmarks").List() {
 			requests := b.Get("requests")
@@ -143,7 +143,7 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 }
 
 // recordGuideLLM returns a call with the session and the times of a request (GenerativeRequestStats).
-func recordGuideLLM(p *reading.Pass, n trace.Node, r jsonrow.Value) trace.Node {
+func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node {
 	n.Session = r.Opt("info").Opt("conversation_id").Text()
 	if agent := r.Opt("info").Opt("agent_id").Text(); agent != "default" {
 		n.Session = sessionOf(n.Session, agent)
@@ -155,10 +155,10 @@ func recordGuideLLM(p *reading.Pass, n trace.Node, r jsonrow.Value) trace.Node {
 }
 
 // OpenVLLMBench reads the result of vllm bench serve --save-result --save-detailed.
-func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
+func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
 	var stated limits
 	gapsMs := map[string][]float64{} // by call, since the files are read more than once
-	t, err := stated.noteClosedLoop(reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+	t, err := stated.noteClosedLoop(readerkit.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
 		stated.add(v.Opt("max_concurrency").Count())
 		lengths := v.Get("input_lens").List()
 		column := func(field jsonrow.Value) []jsonrow.Value {
@@ -181,7 +181,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 			startMs := p.Origin(starts[i].Seconds())
 			firstMs := startMs + ttfts[i].Seconds()
 			var ownMs []float64
-			decodeMs := reading.Sum(gaps[i], func(gap jsonrow.Value) float64 {
+			decodeMs := readerkit.Sum(gaps[i], func(gap jsonrow.Value) float64 {
 				ms := gap.Seconds()
 				ownMs = append(ownMs, ms)
 				return ms
@@ -204,7 +204,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 
 // entryName returns the id of request i in the current document, such as request_7 in a file's first
 // document.
-func entryName(p *reading.Pass, i int) string {
+func entryName(p *readerkit.Pass, i int) string {
 	if p.At.Line > 1 {
 		return p.RowName() + "." + strconv.Itoa(i+1)
 	}

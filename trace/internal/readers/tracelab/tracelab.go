@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
@@ -26,7 +26,7 @@ type round struct {
 	index, prefix int32
 	call          trace.Node // with the new tokens only
 	startMs       float64
-	before        weave.Pause
+	before        taskgraph.Pause
 	tools         []tool
 }
 
@@ -36,15 +36,15 @@ type tool struct {
 }
 
 // SniffTable reports whether head starts a CSV workload.
-func SniffTable(head []byte) bool { return reading.HasColumns(head, "round_idx", "prefix_len") }
+func SniffTable(head []byte) bool { return readerkit.HasColumns(head, "round_idx", "prefix_len") }
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	head, err := inputs[0].Head()
 	if err != nil {
 		return nil, err
 	}
-	f := reading.Format[round]{
+	f := readerkit.Format[round]{
 		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "ISO 8601", Origin: "first event", Prompts: trace.PromptsKept}},
 		Label:  func(r *round) trace.Label { return trace.Label{Task: r.session, TimeMs: r.startMs} },
 		Parse:  parse, Build: build,
@@ -56,12 +56,12 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	return f.OpenTable(inputs, []string{"round_idx", "prefix_len", "input_len", "output_len"}, parseCells)
 }
 
-func parseCells(p *reading.Pass, c *reading.Cells, r *round) error {
+func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	r.at = p.At
 	r.session = cmp.Or(c.Text("session_id"), c.Text("id"))
 	r.index = c.Count("round_idx")
 	r.prefix = c.Count("prefix_len")
-	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), reading.Known(c.Time("arrival_time", 1), 0)
+	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.Known(c.Time("arrival_time", 1), 0)
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
 		r.tools = []tool{{"", math.NaN(), ms}}
 	}
@@ -72,7 +72,7 @@ func parseCells(p *reading.Pass, c *reading.Cells, r *round) error {
 }
 
 // parse reads a round. It starts with the last input event and ends with the last other one.
-func parse(p *reading.Pass, v jsonrow.Value, r *round) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	r.at = p.At
 	r.session = v.Get("session_id").Name()
 	r.index = v.Get("round_index").Count()
@@ -85,32 +85,32 @@ func parse(p *reading.Pass, v jsonrow.Value, r *round) error {
 	for _, e := range v.Get("timing_events").List() {
 		kind, ms := e.Get("event_type").Text(), p.Origin(e.Opt("timestamp").Date())
 		if kind == "user_message" || kind == "tool_result" {
-			inputMs = reading.Known(max(inputMs, ms), inputMs, ms)
+			inputMs = readerkit.Known(max(inputMs, ms), inputMs, ms)
 		} else {
-			firstMs, endMs = reading.Known(firstMs, ms), reading.Known(max(endMs, ms), endMs, ms)
+			firstMs, endMs = readerkit.Known(firstMs, ms), readerkit.Known(max(endMs, ms), endMs, ms)
 		}
 		if kind == "user_message" {
-			r.before = weave.Person
+			r.before = taskgraph.Person
 		}
 	}
-	r.startMs = reading.Known(inputMs, firstMs)
+	r.startMs = readerkit.Known(inputMs, firstMs)
 	p.Record(&r.call, r.startMs, math.NaN(), endMs)
 	for _, t := range v.Opt("tools").List() {
 		startMs := t.Opt("emitted_at").Date()
-		r.tools = append(r.tools, tool{t.Opt("tool_name").Text(), startMs, reading.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
+		r.tools = append(r.tools, tool{t.Opt("tool_name").Text(), startMs, readerkit.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
 	}
 	return nil
 }
 
-func build(p *reading.Pass, rounds []round, t *trace.Task) error {
+func build(p *readerkit.Pass, rounds []round, t *trace.Task) error {
 	slices.SortStableFunc(rounds, func(a, b round) int { return cmp.Compare(a.index, b.index) })
 	if last := &rounds[len(rounds)-1]; last.call.Details == nil {
 		last.tools = nil // in a table the wait only delays the next round
 	}
-	o := weave.Start(p, t, rounds[0].session, rounds[0].startMs)
+	o := taskgraph.Start(p, t, rounds[0].session, rounds[0].startMs)
 	for i, r := range rounds {
 		if int(r.prefix)+int(r.call.InputTokens) > math.MaxInt32 {
-			return r.at.Fault("prefix", fmt.Sprint(r.prefix), weave.WantShorter)
+			return r.at.Fault("prefix", fmt.Sprint(r.prefix), taskgraph.WantShorter)
 		}
 		keep := min(int(r.prefix), o.Context())
 		if i > 0 && keep < int(r.prefix) {
@@ -120,7 +120,7 @@ func build(p *reading.Pass, rounds []round, t *trace.Task) error {
 		o.Keep(&r.call, keep)
 		tasks.Context(o.Call(r.call, r.before), 0) // the statistics count every prompt of this format
 		for _, tool := range r.tools {
-			o.Run(weave.Tool, tool.name, tool.startMs, tool.durationMs)
+			o.Run(taskgraph.Tool, tool.name, tool.startMs, tool.durationMs)
 		}
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 type row struct {
@@ -29,7 +29,7 @@ const (
 	longestPrompt = 10_000_000 // limit for prompts with a prefix group, whose block ids are generated here
 )
 
-func parse(p *reading.Pass, c *reading.Cells, r *row) error {
+func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	switch status := strings.ToLower(c.Text("status")); {
 	case strings.Trim(status, "abcdefghijklmnopqrstuvwxyz_") != "":
 		c.Fail("status", "a word such as ok, error or timeout")
@@ -74,7 +74,7 @@ func parse(p *reading.Pass, c *reading.Cells, r *row) error {
 	return nil
 }
 
-func build(p *reading.Pass, rows []row, t *trace.Task) error {
+func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.round, b.round) })
 	first := &rows[0]
 	if first.call.Session == "" {
@@ -82,18 +82,18 @@ func build(p *reading.Pass, rows []row, t *trace.Task) error {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
-	o := weave.Start(p, t, first.call.Session, first.startMs)
+	o := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for i, r := range rows {
 		if i == 0 || r.reset || p.Header.Reading.Prompts == trace.PromptsWhole {
 			r.addPrefix(p)
 		} else if !o.Keep(&r.call, o.Context()) {
-			return r.at.Fault("input_tokens", fmt.Sprint(r.call.InputTokens), weave.WantShorter)
+			return r.at.Fault("input_tokens", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
 		if i > 0 && r.thinkMs > 0 {
-			o.Run(weave.Person, "", math.NaN(), r.thinkMs)
+			o.Run(taskgraph.Person, "", math.NaN(), r.thinkMs)
 		}
 		if math.IsNaN(r.thinkMs) {
-			o.Call(r.call, weave.Person)
+			o.Call(r.call, taskgraph.Person)
 		} else {
 			o.CallAfter(r.call, 0)
 		}
@@ -102,7 +102,7 @@ func build(p *reading.Pass, rows []row, t *trace.Task) error {
 }
 
 // addPrefix puts the group's prefix in front of the prompt. Its full blocks are shared.
-func (r *row) addPrefix(p *reading.Pass) {
+func (r *row) addPrefix(p *readerkit.Pass) {
 	if r.prefix == 0 {
 		return
 	}

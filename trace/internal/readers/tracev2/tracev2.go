@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // Name is the format's name.
@@ -32,7 +32,7 @@ var (
 
 // Sniff reports whether head starts either file.
 func Sniff(head []byte) bool {
-	return isHeader(head) || reading.HasColumns(head, "arrival_time_us", "round_index", "prefix_group")
+	return isHeader(head) || readerkit.HasColumns(head, "arrival_time_us", "round_index", "prefix_group")
 }
 
 func isHeader(head []byte) bool { return versionLine.Match(head[:min(len(head), 4096)]) }
@@ -48,7 +48,7 @@ type header struct {
 
 // Open validates the files and returns their trace. Given one of the two files, it looks for
 // the other beside it.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	var h header
 	tables, err := h.separate(inputs)
 	if err == nil && (len(tables) == 0 || len(tables) == len(inputs)) {
@@ -57,7 +57,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := reading.Format[row]{
+	f := readerkit.Format[row]{
 		Header: trace.Header{Format: Name, Model: h.Server.Model, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			BlockSize: cmp.Or(o.BlockSize, int(h.Server.BlockSize), defaultBlockSize),
 			Reading:   trace.Reading{Unit: "µs", Origin: "0", Prompts: cmp.Or(o.Prompts, trace.PromptsWhole)}},

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/flat"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // columns are in the order that BLIS requires: it reads all but the last two by position.
@@ -123,7 +123,7 @@ func (w *writer) blocks(n *trace.Node) []uint64 {
 func (w *writer) line(u *flat.Turn) *line {
 	n, d := u.Node, cmp.Or(u.Node.Details, &trace.Details{})
 	l := &line{session: u.Session, class: d.Class, model: d.Model, finish: d.Finish, round: u.Number,
-		input: int(n.InputTokens), output: int(n.OutputTokens), arrivalMs: reading.Known(u.TimeMs, u.DueMs)}
+		input: int(n.InputTokens), output: int(n.OutputTokens), arrivalMs: readerkit.Known(u.TimeMs, u.DueMs)}
 	if u.Previous != nil {
 		l.think = micros(u.PauseMs)
 	}
@@ -159,7 +159,7 @@ func (w *writer) put(l *line) error {
 		"", text(l.finish), l.think, l.reset})
 }
 
-func micros(ms float64) string { return strconv.FormatFloat(reading.Known(ms, 0)*1000, 'f', 0, 64) }
+func micros(ms float64) string { return strconv.FormatFloat(readerkit.Known(ms, 0)*1000, 'f', 0, 64) }
 
 func (w *writer) Close() error {
 	assignGroups(w.members)

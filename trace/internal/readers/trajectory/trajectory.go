@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/chatcalls"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/talk"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // The names of the formats.
@@ -24,19 +24,19 @@ const (
 
 // step is a call and its tool.
 type step struct {
-	prompt         []*talk.Message
-	answer, result *talk.Message // result is nil if no tool ran
-	tool           string        // tool name, unless the response has a tool call
+	prompt         []*chatcalls.Message
+	answer, result *chatcalls.Message // result is nil if no tool ran
+	tool           string             // tool name, unless the response has a tool call
 	toolMs         float64
 }
 
 // OpenSWEAgent validates SWE-agent's .traj files and returns their trace.
-func OpenSWEAgent(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func OpenSWEAgent(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return format(SWEAgent, sweSteps).Open(inputs, o)
 }
 
 // OpenMiniSWEAgent validates mini-SWE-agent's .traj.json files and returns their trace.
-func OpenMiniSWEAgent(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func OpenMiniSWEAgent(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	f := format(MiniSWEAgent, miniSteps)
 	f.Header.Reading.Unit = "none"
 	f.Cut = func([]byte) trace.Cut { return trace.Values } // a list is one trajectory
@@ -48,20 +48,20 @@ var extension = regexp.MustCompile(`(?i)(\.traj)?(\.jsonl?)?(\.gz|\.zst)?$`)
 func stem(in *trace.Input) string { return extension.ReplaceAllString(filepath.Base(in.Path()), "") }
 
 // format names a task after its file, and after its row too if that name is taken.
-func format(name string, read func(*reading.Pass, jsonrow.Value) []step) *reading.Format[trace.Task] {
-	names := reading.Names{}
-	return reading.Tasks(talk.Header(name, "s", trace.PromptsWhole), func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func format(name string, read func(*readerkit.Pass, jsonrow.Value) []step) *readerkit.Format[trace.Task] {
+	names := readerkit.Names{}
+	return readerkit.Tasks(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		steps := read(p, v)
 		if len(steps) == 0 {
 			return trace.LeaveOut("no answer")
 		}
-		o := weave.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
-		var thread talk.Thread
+		o := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
+		var thread chatcalls.Thread
 		for _, s := range steps {
-			thread.Add(p, o.Call(p.Call("", 0, 0), weave.Unknown), s.prompt, nil, s.answer)
+			thread.Add(p, o.Call(p.Call("", 0, 0), taskgraph.Unknown), s.prompt, nil, s.answer)
 			if s.result != nil {
 				tool, args := s.answer.ToolCall(s.result.ToolCallID)
-				d := p.Details(o.Run(weave.Tool, cmp.Or(tool, s.tool), math.NaN(), s.toolMs))
+				d := p.Details(o.Run(taskgraph.Tool, cmp.Or(tool, s.tool), math.NaN(), s.toolMs))
 				d.Args, d.Result = args, s.result.Content
 			}
 		}
@@ -70,12 +70,12 @@ func format(name string, read func(*reading.Pass, jsonrow.Value) []step) *readin
 }
 
 // stepsOf finds the calls in a history. A demonstration is part of the prompt, not a call.
-func stepsOf(p *reading.Pass, history []jsonrow.Value) (steps []step) {
-	messages := make([]*talk.Message, len(history))
+func stepsOf(p *readerkit.Pass, history []jsonrow.Value) (steps []step) {
+	messages := make([]*chatcalls.Message, len(history))
 	for i, v := range history {
-		m := talk.Read(v)
+		m := chatcalls.Read(v)
 		messages[i] = m
-		if m.Role == talk.Assistant && !v.Opt("is_demo").Bool() {
+		if m.Role == chatcalls.Assistant && !v.Opt("is_demo").Bool() {
 			steps = append(steps, step{prompt: messages[:i], answer: m, toolMs: math.NaN()})
 		} else if last := len(steps) - 1; last >= 0 && steps[last].result == nil {
 			steps[last].result = m
@@ -88,33 +88,33 @@ func stepsOf(p *reading.Pass, history []jsonrow.Value) (steps []step) {
 }
 
 // sweSteps prefers a step's query to the history: history processors shorten what the model sees.
-func sweSteps(p *reading.Pass, v jsonrow.Value) []step {
+func sweSteps(p *readerkit.Pass, v jsonrow.Value) []step {
 	history := v.Opt("history").List()
 	steps := stepsOf(p, history)
 	for i, s := range v.Opt("trajectory").List() {
 		if len(history) == 0 {
 			s.Get("query").List()
-			steps = append(steps, step{answer: talk.Text(talk.Assistant, s.Get("response").Text()), result: talk.Text(talk.User, s.Opt("observation").Text())})
+			steps = append(steps, step{answer: chatcalls.Text(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.Text(chatcalls.User, s.Opt("observation").Text())})
 		}
 		if i == len(steps) {
 			break
 		}
 		steps[i].toolMs = s.Opt("execution_time").Seconds()
 		if query := s.Opt("query").List(); len(query) > 0 && query[0].Opt("role").Exists() { // [{}] without a call
-			steps[i].prompt = talk.ReadAll(s.Opt("query"))
+			steps[i].prompt = chatcalls.ReadAll(s.Opt("query"))
 		}
 	}
 	return steps
 }
 
 // miniSteps times a tool from the answer's extra.timestamp to that of its last result.
-func miniSteps(p *reading.Pass, v jsonrow.Value) []step {
+func miniSteps(p *readerkit.Pass, v jsonrow.Value) []step {
 	if !v.IsList() {
 		v = v.Get("messages")
 	}
 	history := slices.DeleteFunc(v.List(), func(m jsonrow.Value) bool { return m.Opt("role").Text() == "exit" })
 	at := func(i int) float64 {
-		return reading.Known(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
+		return readerkit.Known(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
 	}
 	steps, end := stepsOf(p, history), len(history)
 	for i := range slices.Backward(steps) {

@@ -10,18 +10,18 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "vllm-vcr"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	f := reading.Tasks(trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverFull,
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
+	f := readerkit.Tasks(trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverFull,
 		Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsWhole}}, parse)
-	f.Begin = func(p *reading.Pass, v jsonrow.Value) bool {
+	f.Begin = func(p *readerkit.Pass, v jsonrow.Value) bool {
 		meta := v.Opt("meta")
 		p.BlockSize(meta.Opt("block_size"))
 		p.Header.Model = meta.Opt("model").Text()
@@ -31,13 +31,13 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	if err != nil || !o.Sessions {
 		return t, err
 	}
-	return reading.Regroup(t, conversations)
+	return readerkit.Regroup(t, conversations)
 }
 
-func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	n := p.Call(p.RowName(), v.Get("prompt_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	n.Input = p.Blocks(blockIDs(p, v, n.InputTokens), n.InputTokens, 0)
-	reading.Complete(&n)
+	readerkit.Complete(&n)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
 	d := p.Details(&n)
 	d.Finish = v.Opt("finish_reason").Text()
@@ -51,7 +51,7 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 	}
 	startMs, summary := v.Opt("arrival_ms").Millis(), v.Opt("itl_summary")
 	firstMs := startMs + v.Opt("ttft_ms").Millis()
-	decodeMs := reading.Known(reading.Sum(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
+	decodeMs := readerkit.Known(readerkit.Sum(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
 	if n.OutputTokens <= 1 {
 		decodeMs = 0
 	}
@@ -63,9 +63,9 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 
 // blockIDs reads the block hashes. They cover only the placeholder tokens of images, whose
 // positions are not recorded, so a prompt shares blocks only with those of the same mm_hashes.
-func blockIDs(p *reading.Pass, v jsonrow.Value, tokens int32) []uint64 {
+func blockIDs(p *readerkit.Pass, v jsonrow.Value, tokens int32) []uint64 {
 	ids := p.BlockIDs(v.Opt("block_hashes"), tokens)
-	if media := reading.Texts(v.Opt("mm_hashes")); len(media) > 0 {
+	if media := readerkit.Texts(v.Opt("mm_hashes")); len(media) > 0 {
 		p.Note("requests with media, which share blocks only if all their media are equal")
 		scope := token.Identity(strings.Join(media, "\x00"))
 		for i, id := range ids {
@@ -112,7 +112,7 @@ func extend(t *trace.Task, n trace.Node) bool {
 	last.Session = t.ID
 	n.Session = t.ID
 	n.Turn = last.Turn + 1
-	n.After = []trace.Edge{{From: last.Turn, DelayMs: weave.Gap(endMs, startMs), Inferred: true}}
+	n.After = []trace.Edge{{From: last.Turn, DelayMs: taskgraph.Gap(endMs, startMs), Inferred: true}}
 	t.Nodes = append(t.Nodes, n)
 	return true
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
-	"github.com/reprise-sim/reprise/trace/internal/reading"
-	"github.com/reprise-sim/reprise/trace/internal/weave"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
 // Name is the format's name.
 const Name = "weka"
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	h := trace.Header{Format: Name, IDs: trace.IDsFile, IDsCover: trace.CoverFull,
 		Reading: trace.Reading{Unit: "s", Origin: "start of each conversation", Prompts: trace.PromptsWhole}}
-	t, err := reading.Tasks(h, parse).Open(inputs, o)
+	t, err := readerkit.Tasks(h, parse).Open(inputs, o)
 	if err == nil && t.Report().Tasks > 1 {
 		note := "all conversations start at 0; " + keepActive.Text
 		r := t.Report()
@@ -33,13 +33,13 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 }
 
 type conversation struct {
-	*reading.Pass
+	*readerkit.Pass
 	scope uint64
 }
 
-func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	p.BlockSize(v.Get("block_size"))
-	o := weave.Start(p, t, cmp.Or(v.Opt("id").Text(), p.RowName()), 0)
+	o := taskgraph.Start(p, t, cmp.Or(v.Opt("id").Text(), p.RowName()), 0)
 	c := conversation{Pass: p}
 	if v.Opt("hash_id_scope").Word("local", "global") != "global" {
 		c.scope = trace.SessionScope(p.At.File, t.ID) // a file may hold many conversations
@@ -59,10 +59,10 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 
 // entries adds the calls and sub-agents of an owner whose clock starts at zeroMs. A prompt is stored
 // as a delta from the previous one, which it mostly repeats.
-func (c conversation) entries(o *weave.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
+func (c conversation) entries(o *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
 	var previous []uint64
 	for _, e := range entries {
-		atMs := weave.Gap(0, zeroMs+e.Get("t").Seconds())
+		atMs := taskgraph.Gap(0, zeroMs+e.Get("t").Seconds())
 		if e.Opt("type").Word("n", "s", "subagent") == "subagent" {
 			c.subAgent(o, e, atMs)
 			continue
@@ -76,12 +76,12 @@ func (c conversation) entries(o *weave.Owner, entries []jsonrow.Value, zeroMs fl
 		c.Details(&n).Model = e.Opt("model").Text()
 		doneMs := atMs + e.Opt("api_time").Seconds()
 		c.Record(&n, atMs, atMs+e.Opt("ttft").Seconds(), doneMs)
-		before := weave.Person
+		before := taskgraph.Person
 		if bytes.Contains(e.Opt("input_types").Raw(), []byte(`"tool_result"`)) {
-			before = weave.Tool
+			before = taskgraph.Tool
 		}
 		o.Call(n, before)
-		endMs = max(endMs, reading.Known(doneMs, atMs))
+		endMs = max(endMs, readerkit.Known(doneMs, atMs))
 	}
 	return endMs
 }
@@ -97,13 +97,13 @@ func (c conversation) blockIDs(v jsonrow.Value, tokens int32) []uint64 {
 // subAgent adds a sub-agent. In kv-cache-tester's files its t is when its result arrived:
 // it started duration_ms earlier, and nested times count from there. In SemiAnalysis's
 // files t is its start, and nested times are on the conversation's clock.
-func (c conversation) subAgent(parent *weave.Owner, e jsonrow.Value, atMs float64) {
+func (c conversation) subAgent(parent *taskgraph.Owner, e jsonrow.Value, atMs float64) {
 	child := parent.Spawn(parent.Session() + "/" + e.Get("agent_id").Name())
 	durationMs, entries := e.Opt("duration_ms").Millis(), e.Get("requests").List()
 	status, joinMs := e.Opt("status").Text(), 0.0
 	background := status == "async_launched"
 	if slices.ContainsFunc(entries, func(n jsonrow.Value) bool { return n.Get("t").Seconds() < atMs-0.001 }) {
-		c.entries(child, entries, atMs-reading.Known(durationMs, 0))
+		c.entries(child, entries, atMs-readerkit.Known(durationMs, 0))
 		background = math.IsNaN(durationMs)
 	} else {
 		joinMs = c.entries(child, entries, 0) - 0.001

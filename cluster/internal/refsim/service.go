@@ -1,0 +1,277 @@
+package refsim
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/token"
+)
+
+var inf = math.Inf(1)
+
+// Settings are the configuration keys that the model supports. A capacity or bandwidth of 0
+// disables a tier.
+type Settings struct {
+	Engine engine.Settings // rules vllm
+	Model  latency.Model
+	HostMs float64
+
+	HostBlocks      int
+	BlockBytes      float64
+	HostGBps        float64
+	RemoteGBps      float64
+	RemoteLatencyUs float64
+	Cheaper         bool
+	TTLMs           float64 // +Inf: never
+	WithdrawMs      float64 // +Inf: never
+
+	Local   routing.Settings
+	Global  routing.GlobalSettings
+	Seed    uint64
+	Buckets []routing.Bucket // in order of their ids
+	Sizes   []int            // instances
+}
+
+func (s *Settings) hostOn() bool   { return s.HostBlocks > 0 && s.HostGBps > 0 }
+func (s *Settings) remoteOn() bool { return s.RemoteGBps > 0 }
+
+func (s *Settings) byPriority() bool { return s.Engine.VLLM.Policy == "priority" }
+
+// budget and seqs return the limits on tokens per pass and on running requests (vLLM's
+// SchedulerConfig).
+func (s *Settings) budget() int {
+	if n := s.Engine.VLLM.MaxNumScheduledTokens; n != nil {
+		return *n
+	}
+	return s.Engine.MaxNumBatchedTokens
+}
+
+func (s *Settings) seqs() int {
+	if n := s.Engine.VLLM.MaxNumActiveSeqs; n != nil {
+		return *n
+	}
+	return s.Engine.MaxNumSeqs
+}
+
+// price returns the time to prefill tokens (docs/design/buckets.md 3).
+func (s *Settings) price(tokens int64) float64 {
+	ms := 0.0
+	budget := int64(s.Engine.MaxNumBatchedTokens)
+	for at := int64(0); at < tokens; at += budget {
+		var p latency.Pass
+		p.AddPrefill(min(budget, tokens-at), at)
+		d, err := s.Model.Cost(&p)
+		if err != nil {
+			panic(err)
+		}
+		ms += d.PrefillMs
+	}
+	return ms
+}
+
+// Call is an input request.
+type Call struct {
+	Row         int
+	ID, Session string
+	AtMs        float64
+	Priority    int     // smaller is more urgent
+	Arrival     float64 // orders calls of a priority
+	Prompt      int     // tokens
+	Output      int
+	Tokens      []uint64   // the prompt, then the output if it is reusable; nil: unknown
+	Content     *token.Seq // tokens of the prompt, for routers; nil: unknown
+}
+
+// Row is the outcome of a call. Unknown times are NaN, and unknown block counts −1.
+type Row struct {
+	Status      string
+	Reason      string
+	Bucket      int
+	Instance    int
+	SubmitMs    float64
+	AdmitMs     float64
+	EndMs       float64
+	TokenMs     []float64
+	Cached      int
+	CachedMax   int
+	Preemptions int
+	admissions  int
+
+	Predicted            int
+	L0, L1, Remote, Miss int
+	RemoteStale          int
+	LoadWaitMs           float64
+}
+
+// Transfer describes a started block transfer.
+type Transfer struct {
+	Row, Instance           int
+	Host                    bool
+	Owner                   int
+	From, Blocks, Moved     int
+	AskedMs, StartMs, EndMs float64
+}
+
+// Service is a set of independent buckets.
+type Service struct {
+	Rows      []Row
+	Decisions []string // as in routing_log.jsonl
+
+	s       *Settings
+	buckets []*bucket
+	router  routing.GlobalRouter
+	nowMs   float64
+	calls   []Call // not yet offered
+}
+
+// bucket holds a pool's instances and shared state.
+type bucket struct {
+	routing.Bucket
+	s         *Settings
+	nowMs     float64
+	instances []*instance
+	store     *store
+	placement routing.Placement
+	probing   []probing
+	runs      []*run // queued or running, in submission order
+	asked     int
+	past      []snapshot
+	Account
+}
+
+// probing is a routed request in transit to its instance.
+type probing struct {
+	q     *request
+	to    int
+	dueMs float64
+}
+
+// New returns an idle service.
+func New(s *Settings) *Service {
+	v := &Service{s: s, router: routing.NewGlobal(s.Global)}
+	for i, n := range s.Sizes {
+		b := &bucket{
+			Bucket: s.Buckets[i], s: s, placement: routing.New(s.Local, s.Seed), Account: Account{Passes: make([][]float64, n)},
+			store: &store{s.TTLMs, s.WithdrawMs, map[string]map[int]entry{}},
+		}
+		for k := range n {
+			b.instances = append(b.instances, newInstance(s, b, k))
+			b.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}}, 0, nil)
+		}
+		b.placement.Settled(0, nil)
+		v.buckets = append(v.buckets, b)
+	}
+	return v
+}
+
+// Run simulates the calls, which must be sorted by time.
+func (v *Service) Run(calls []Call) error {
+	v.calls = calls
+	v.Rows = make([]Row, len(calls))
+	for {
+		v.nowMs = v.next()
+		if v.nowMs == inf {
+			return nil
+		}
+		for changed := true; changed; {
+			var err error
+			changed, err = v.round()
+			if err != nil {
+				return err
+			}
+		}
+		for _, b := range v.buckets {
+			b.remember()
+		}
+	}
+}
+
+// next returns the time of the next event.
+func (v *Service) next() float64 {
+	next := inf
+	if len(v.calls) > 0 {
+		next = v.calls[0].AtMs
+	}
+	for _, b := range v.buckets {
+		for _, in := range b.instances {
+			if len(in.flight) > 0 {
+				next = min(next, in.flight[0].endMs)
+			}
+		}
+		for _, r := range b.runs {
+			if r.state == moving {
+				next = min(next, r.endMs)
+			}
+		}
+		for _, p := range b.probing {
+			next = min(next, p.dueMs)
+		}
+	}
+	return next
+}
+
+// round goes once through the steps of an instant (docs/design/buckets.md 7).
+func (v *Service) round() (changed bool, err error) {
+	for _, b := range v.buckets {
+		b.nowMs = v.nowMs
+		for _, in := range b.instances {
+			if len(in.flight) > 0 && in.flight[0].endMs <= v.nowMs {
+				in.finish()
+				changed = true
+			}
+		}
+	}
+	for _, b := range v.buckets {
+		changed = b.endTransfers() || changed
+	}
+	for _, b := range v.buckets {
+		changed = b.submitProbed() || changed
+	}
+	for len(v.calls) > 0 && v.calls[0].AtMs <= v.nowMs {
+		if err := v.place(&v.calls[0]); err != nil {
+			return false, err
+		}
+		v.calls = v.calls[1:]
+		changed = true
+	}
+	for _, b := range v.buckets {
+		for _, in := range b.instances {
+			changed = in.decide() || changed
+		}
+	}
+	for _, b := range v.buckets {
+		changed = b.startTransfers() || changed
+	}
+	return changed, nil
+}
+
+// submitProbed submits the requests whose probes have finished, in arrival order.
+func (b *bucket) submitProbed() bool {
+	before := len(b.probing)
+	b.probing = slices.DeleteFunc(b.probing, func(p probing) bool {
+		if p.dueMs > b.nowMs {
+			return false
+		}
+		b.instances[p.to].submit(p.q, p.dueMs)
+		return true
+	})
+	return len(b.probing) < before
+}
+
+// Account lists a bucket's transfers and passes.
+type Account struct {
+	Transfers []Transfer
+	Passes    [][]float64 // ends of the passes of each instance
+}
+
+// Accounts returns one account per bucket.
+func (v *Service) Accounts() []Account {
+	var all []Account
+	for _, b := range v.buckets {
+		all = append(all, b.Account)
+	}
+	return all
+}

@@ -1,0 +1,165 @@
+// Package atomicfile writes files so that an earlier version stays whole until the new one is.
+//
+// [WriteFile] does that for one file, and a [Set] for a file and those that accompany it.
+package atomicfile
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// WriteFile is like [os.WriteFile], but leaves an existing file as it was if it fails.
+func WriteFile(path string, data []byte) error { return Write(path, Bytes(data)) }
+
+// WriteJSON is like [WriteFile], for a value as indented JSON.
+func WriteJSON(path string, v any) error {
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return WriteFile(path, append(text, '\n'))
+}
+
+// Bytes returns the function that writes data.
+func Bytes(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+// Write is [WriteFile] for content that a function writes.
+func Write(path string, content func(io.Writer) error) error {
+	info, err := os.Stat(path)
+	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
+		return create(path, content, 0o666)
+	}
+	target, mode := path, fs.FileMode(0o666)
+	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
+		target, mode = resolved, info.Mode().Perm()
+	}
+	temporary := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
+	err = create(temporary, content, mode)
+	if err == nil {
+		err = os.Rename(temporary, target)
+	}
+	if err != nil {
+		_ = os.Remove(temporary) // it may not exist
+	}
+	return about(path, err)
+}
+
+func create(path string, content func(io.Writer) error, mode fs.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(content(f), f.Close())
+}
+
+// about makes a file system error name path.
+func about(path string, err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
+	}
+	return err
+}
+
+// Set is a file and its companions, whose names start with its name. They are written in a hidden
+// folder beside their final place.
+type Set struct {
+	path, dir string
+	mu        sync.Mutex // keeps Discard from interrupting Publish
+	discarded bool
+}
+
+// New starts the set of the file at path. It removes what a killed process has left of one.
+func New(path string) (*Set, error) {
+	s := &Set{path: path, dir: filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".draft")}
+	_ = os.RemoveAll(s.dir) // if this fails, so does Mkdir
+	if err := os.Mkdir(s.dir, 0o700); err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)}
+	}
+	return s, nil
+}
+
+// Path returns the path at which the main file is to be written.
+func (s *Set) Path() string { return filepath.Join(s.dir, filepath.Base(s.path)) }
+
+// Discard removes what has not been published. Any goroutine may call it.
+func (s *Set) Discard() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discarded = true
+	_ = os.RemoveAll(s.dir) // it fails if a writer adds a file meanwhile
+	return os.RemoveAll(s.dir)
+}
+
+// Explain returns err with the final paths in its message.
+func (s *Set) Explain(err error) error {
+	if err == nil {
+		return nil
+	}
+
+	text := strings.ReplaceAll(err.Error(), s.Path(), s.path)
+	if cause, ok := errors.AsType[*fs.PathError](err); ok { // a front end rewords the cause where the text quotes it
+		cause.Path = strings.ReplaceAll(cause.Path, s.Path(), s.path)
+	}
+	return explained{err, text}
+}
+
+type explained struct {
+	error
+	text string
+}
+
+func (e explained) Error() string { return e.text }
+func (e explained) Unwrap() error { return e.error }
+
+// Unfinished returns the label of the nth result, from 1, that was not allowed to replace another.
+func Unfinished(n int) string {
+	if n == 1 {
+		return "unfinished"
+	}
+	return "unfinished-" + strconv.Itoa(n)
+}
+
+// Beside returns a free path for a result that must not replace the file at path. It keeps the
+// extensions, which select the format: a.jsonl.zst gives a.unfinished.jsonl.zst.
+func Beside(path string) string {
+	_, free := unfinishedPaths(path)
+	return free
+}
+
+// NameUnfinished adds to the error for a missing file that a result lies [Beside] it, if one does.
+func NameUnfinished(path string, err error) error {
+	latest, _ := unfinishedPaths(path)
+	if latest == "" || !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return usererr.Of(err).Remedy("Look in %s, where a command that was to replace it left its result.", latest)
+}
+
+// unfinishedPaths returns the first free path beside a file, and the taken one before it, or "".
+func unfinishedPaths(path string) (latest, free string) {
+	stem := strings.TrimSuffix(strings.TrimSuffix(path, ".zst"), ".gz")
+	stem = strings.TrimSuffix(stem, filepath.Ext(stem))
+	for n := 1; ; n++ {
+		free = stem + "." + Unfinished(n) + path[len(stem):]
+		if !exists(free) {
+			return latest, free
+		}
+		latest = free
+	}
+}

@@ -1,0 +1,481 @@
+package livefit
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/live/livetest"
+	"github.com/reprise-sim/reprise/serve"
+)
+
+// The tests run on the clock of synctest, so their times do not depend on the machine.
+
+const gpu, model = "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b"
+
+// short makes all loads small.
+var short = []string{gpu, model, "engine.max_model_len=400", "engine.max_num_seqs=4"}
+
+// simulated returns the handler of reprise serve.
+func simulated(t *testing.T, set ...string) http.Handler {
+	t.Helper()
+	c, err := config.Load(config.Sources{Set: set, Served: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := config.PrepareServing(c, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	backend, e := serve.NewBackend(1, v.Stepper), v.Engine()
+	server := serve.NewServer(backend, serve.Options{
+		Model: "llama-3.1-8b", ContextTokens: v.ContextTokens(), OutputTokens: 5, Version: "test",
+		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: true, Speculates: e.Speculative != nil,
+	})
+	ctx, halt := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { backend.Run(ctx) })
+	t.Cleanup(func() { halt(); running.Wait() })
+	return server
+}
+
+// site is a URL with a server behind it, and the folder of its measurement.
+type site struct {
+	t       *testing.T
+	dir     string
+	options Options
+	said    []string
+
+	mu      sync.Mutex
+	server  http.Handler
+	bodies  [][]byte         // of the requests for tokens
+	onCall  func(number int) // is called before each of them
+	hidden  string           // a page that the server lacks
+	wantKey string
+	peak    int
+}
+
+func newSite(t *testing.T, server http.Handler) *site {
+	network := livetest.NewNetwork()
+	s := &site{t: t, dir: filepath.Join(t.TempDir(), "fit.json.runs"), server: server}
+	s.options = Options{Live: live.Options{Dial: network.Dial}, Say: func(line string) { s.said = append(s.said, line) }}
+	t.Cleanup(network.Serve("server", s))
+	return s
+}
+
+func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	s.mu.Lock()
+	if r.Method == http.MethodPost {
+		s.bodies = append(s.bodies, body)
+	}
+	number, server, onCall := len(s.bodies), s.server, s.onCall
+	s.mu.Unlock()
+	switch {
+	case r.URL.Path == s.hidden:
+		http.NotFound(w, r)
+	case s.wantKey != "" && r.Header.Get("Authorization") != "Bearer "+s.wantKey:
+		w.WriteHeader(http.StatusUnauthorized)
+	default:
+		if r.Method == http.MethodPost && onCall != nil {
+			onCall(number)
+		}
+		server.ServeHTTP(w, r)
+	}
+}
+
+// complete sends a request of another client.
+func complete(ctx context.Context, server http.Handler, prompt, output int) {
+	body := fmt.Sprintf(`{"prompt": %q, "max_tokens": %d, "ignore_eos": true}`, strings.Repeat("a", prompt), output)
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/completions", strings.NewReader(body))
+	r.Header.Set("Content-Type", "application/json")
+	server.ServeHTTP(httptest.NewRecorder(), r)
+}
+
+func baseOf(t *testing.T, set ...string) *config.Base {
+	base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return base
+}
+
+func (s *site) measure(ctx context.Context, set ...string) (*Probe, error) {
+	server, err := Ask(ctx, "http://server", &s.options.Live)
+	if err != nil {
+		return nil, err
+	}
+	p, err := New(baseOf(s.t, set...), server, s.dir, s.peak)
+	if err != nil {
+		return nil, err
+	}
+	return p, p.Measure(ctx, s.options)
+}
+
+func (s *site) fit(set ...string) *fitting.Outcome {
+	s.t.Helper()
+	p, err := s.measure(s.t.Context(), set...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return solve(s.t, p)
+}
+
+func solve(t *testing.T, p *Probe) *fitting.Outcome {
+	t.Helper()
+	c, err := p.Prepare()
+	if err != nil {
+		t.Fatal(err)
+	}
+	o, err := c.Solve(t.Context())
+	if err != nil || o.Refusal != nil {
+		t.Fatal(err, o)
+	}
+	return o
+}
+
+// refuses expects an error with some words.
+func (s *site) refuses(words string, set ...string) {
+	s.t.Helper()
+	if _, err := s.measure(s.t.Context(), set...); err == nil || !strings.Contains(err.Error(), words) {
+		s.t.Errorf("%v, want a refusal with %q", err, words)
+	}
+}
+
+func (s *site) keptLoads() (names []string) {
+	entries, _ := os.ReadDir(s.dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+func TestPlantedTermsAreFound(t *testing.T) {
+	slow.Skip(t)
+	truth := terms.Terms{1.1, 1.4, 0.8}
+	card := filepath.Join(t.TempDir(), "truth.json")
+	text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 2, "roofline_revision": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, %v, %v, %v],
+		"settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 1, "DataParallel": 1}}`, truth[0], truth[1], truth[2])
+	if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		o := newSite(t, simulated(t, gpu, model, "latency.model=fitted", "latency.path="+card)).fit(gpu)
+		got := terms.Of(o.Card).Times(o.Card.Weights[0])
+		t.Log(got, o.Card.Requests.RequestUs, o.HeldOut)
+		for i := range got {
+			if math.Abs(got[i]/truth[i]-1) > 0.03 {
+				t.Errorf("terms %.3f, want %v", got, truth)
+			}
+		}
+		if check := o.HeldOut[0]; len(o.Card.Requests.Points) != 4 || math.Abs(check.Predicted.TPOTMs/check.Measured.TPOTMs-1) > 0.02 || o.Findings != nil {
+			t.Errorf("check %+v; %v", check, o.Findings)
+		}
+		if took := time.Since(began); took > 2*time.Minute {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestOneInstanceIsMeasuredWhateverRoutesItsFleet(t *testing.T) {
+	slow.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		o := s.fit(append(short, "cluster.router.mode=cache_aware", "cluster.num_instances=1")...)
+		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.05 {
+			t.Errorf("factor %.3f, want 1", factor)
+		}
+	})
+}
+
+func TestABusyServerGetsNoRequest(t *testing.T) {
+	for name, output := range map[string]int{"a long request": 300, "requests between the readings": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t, simulated(t, short...))
+				ctx, stop := context.WithCancel(t.Context())
+				var client sync.WaitGroup
+				client.Go(func() {
+					for ctx.Err() == nil {
+						complete(ctx, s.server, 10, output)
+						time.Sleep(time.Duration(700/output) * time.Millisecond)
+					}
+				})
+				s.refuses("is serving requests", short...)
+				stop()
+				client.Wait()
+				if _, err := os.Stat(s.dir); s.bodies != nil || err == nil || !strings.Contains(strings.Join(s.said, "\n"), "heavy 12 requests") {
+					t.Errorf("%d requests, the folder (%v), and the plan %q", len(s.bodies), err, s.said)
+				}
+			})
+		})
+	}
+}
+
+func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		s.hidden = "/metrics"
+		s.refuses("add their number with --instances", short...)
+		if s.bodies != nil {
+			t.Errorf("it got %d requests", len(s.bodies))
+		}
+		s.options.WhileBusy = true
+		if found := s.fit(short...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
+			t.Error(found)
+		}
+		s.options.WhileBusy = false
+		sent := len(s.bodies)
+		if found := s.fit(append(short, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
+			t.Errorf("%v, after %d and %d requests", found, sent, len(s.bodies))
+		}
+	})
+}
+
+// duringLong calls do once, at the first request of the load long of a short server.
+func (s *site) duringLong(do func()) {
+	var once sync.Once
+	s.onCall = func(number int) {
+		s.mu.Lock()
+		body := s.bodies[number-1]
+		s.mu.Unlock()
+		if gjson.GetBytes(body, "prompt.#").Int() > 100 && gjson.GetBytes(body, "max_tokens").Int() > 10 && len(s.keptLoads()) >= 2 {
+			once.Do(do)
+		}
+	}
+}
+
+func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
+	slow.Skip(t)
+	for name, lengths := range map[string][2]int{"outputs": {1, 200}, "only prompts": {300, 1}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t, simulated(t, short...))
+				other := func() { go complete(t.Context(), s.server, lengths[0], lengths[1]) }
+				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", lengths[0], lengths[1])
+				s.duringLong(other)
+				s.refuses("during the load long, the server "+want, short...)
+				if kept := s.keptLoads(); !slices.Equal(kept, []string{"heavy", "lone"}) {
+					t.Errorf("it keeps %v", kept)
+				}
+				s.duringLong(other)
+				s.options.WhileBusy = true
+				if found := s.fit(short...).Findings; !found.Has("times_in_doubt") || !strings.Contains(fmt.Sprint(found), want) {
+					t.Error(found)
+				}
+				s.options.WhileBusy = false // the disturbed load is measured again
+				if found := s.fit(short...).Findings; found.Has("times_in_doubt") {
+					t.Error(found)
+				}
+			})
+		})
+	}
+}
+
+func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
+	slow.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...)) // it ends an answer after 5 tokens, unless it is forced
+		o := s.fit(short...)
+		if err := os.RemoveAll(s.dir); err != nil {
+			t.Fatal(err)
+		}
+		s.fit(short...)
+		starts, salts, sent := map[string]bool{}, map[string]bool{}, 0
+		for _, body := range s.bodies {
+			if q := gjson.ParseBytes(body); q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
+				starts[q.Get("[prompt.0,prompt.1,prompt.2]").Raw], salts[q.Get("cache_salt").Str] = true, true
+				sent++
+			}
+		}
+		// Twice a warm-up and the load lone, of 8 requests each, and four loads of 12.
+		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want || len(salts) != 2*6 {
+			t.Errorf("%d requests with %d beginnings and %d salts", sent, len(starts), len(salts))
+		}
+		if tokens := o.Loads[0].Figures.OutputTokens; tokens < 14 {
+			t.Errorf("outputs of %v tokens, want about 16", tokens)
+		}
+	})
+}
+
+func TestAColdStartIsNotFitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		var cold atomic.Int32
+		s.onCall = func(number int) {
+			s.mu.Lock()
+			isOfLoad := gjson.GetBytes(s.bodies[number-1], "max_tokens").Int() > 10
+			s.mu.Unlock()
+			if isOfLoad && cold.Add(1) <= 8 {
+				time.Sleep(3 * time.Second)
+			}
+		}
+		if lone := s.fit(short...).Card.Requests.Points[0].Measured; lone.TTFTMs > 100 {
+			t.Errorf("%+v", lone)
+		}
+	})
+}
+
+func TestDraftsAndContradictionsAreRefused(t *testing.T) {
+	drafts := []string{"engine.speculative.method=eagle", "engine.speculative.num_speculative_tokens=3", "engine.speculative.acceptance=[1,1,1]"}
+	for _, c := range []struct {
+		served, described []string
+		want              string
+	}{
+		{drafts, nil, "speculative decoding"},
+		{nil, drafts, "speculative decoding"},
+		{nil, []string{"latency.model_name=qwen3-8b"}, "--model is qwen3-8b, but the server reports llama-3.1-8b"},
+		{[]string{"cluster.num_instances=2"}, nil, "has 2 replicas"},
+		{[]string{"cluster.num_instances=2"}, []string{"cluster.num_instances=3"}, "has 2 replicas"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, simulated(t, slices.Concat(short, c.served)...))
+			s.refuses(c.want, slices.Concat(short, c.described)...)
+			if s.bodies != nil {
+				t.Errorf("%s: it got %d requests", c.want, len(s.bodies))
+			}
+		})
+	}
+}
+
+func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
+	slow.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		two := append(slices.Clone(short), "cluster.num_instances=2")
+		o := newSite(t, simulated(t, two...)).fit(two...)
+		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 || o.Loads[1].Compared != 2*12 {
+			t.Errorf("factor %v from %d requests", factor, o.Loads[1].Compared)
+		}
+	})
+}
+
+func TestReplicasBehindOneAddressAreFoundOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pods := []http.Handler{simulated(t, short...), simulated(t, short...)}
+		var calls atomic.Int32
+		s := newSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				pods[calls.Add(1)%2].ServeHTTP(w, r)
+			} else {
+				pods[0].ServeHTTP(w, r)
+			}
+		}))
+		s.options.WhileBusy = true
+		s.refuses("several replicas seem to answer", short...)
+	})
+}
+
+func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
+	slow.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		s.wantKey = "secret-key"
+		s.refuses("needs a valid API key", short...)
+		s.options.Live.Key = s.wantKey
+		ctx, interrupt := context.WithCancel(t.Context())
+		s.duringLong(interrupt)
+		if _, err := s.measure(ctx, short...); !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
+			t.Fatalf("%v, with %v", err, s.keptLoads())
+		}
+		done := func() (n int) {
+			n = strings.Count(strings.Join(s.said, "\n"), ": done in")
+			s.said = nil
+			return n
+		}
+		done()
+		first := s.fit(short...)
+		if n := done(); n != 1+3 {
+			t.Errorf("%d loads ran, want the warm-up and three", n)
+		}
+		sent := len(s.bodies)
+		kept, err := Open(baseOf(t, short...), s.dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, _ := json.Marshal(first.Card)
+		for _, again := range []*fitting.Outcome{s.fit(short...), solve(t, kept)} {
+			if got, _ := json.Marshal(again.Card); !bytes.Equal(got, want) || len(s.bodies) > sent {
+				t.Errorf("%d more requests, and\n%s\nwant\n%s", len(s.bodies)-sent, got, want)
+			}
+		}
+		s.server = simulated(t, append(slices.Clone(short), "latency.speedup=0.8")...)
+		if factor := s.fit(short...).Card.Weights[0]; math.Abs(factor-1.25) > 0.04 {
+			t.Errorf("after a restart, the factor is %v", factor)
+		}
+		filepath.WalkDir(s.dir, func(path string, _ os.DirEntry, _ error) error {
+			if text, _ := os.ReadFile(path); bytes.Contains(text, []byte(s.wantKey)) {
+				t.Errorf("%s has the key", path)
+			}
+			return nil
+		})
+	})
+}
+
+func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, simulated(t, short...))
+		if err := os.MkdirAll(filepath.Join(s.dir, "lone"), 0o777); err != nil {
+			t.Fatal(err)
+		}
+		s.refuses("was not written by reprise fit", short...)
+	})
+}
+
+func TestLoadsShrinkToTheServer(t *testing.T) {
+	for _, c := range []struct{ context, blocks, peak, heavyClients int }{
+		{131072, 30000, 0, 64}, {131072, 30000, 200, 200}, {131072, 2000, 0, 18}, {4096, 30000, 0, 64}, {512, 48, 0, 6},
+	} {
+		plan, err := planOf(baseOf(t, gpu, model, "engine.block_size=16", fmt.Sprint("engine.num_gpu_blocks=", c.blocks), fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		loads, err := planLoads(plan, c.context, c.peak)
+		if err != nil || loads[1].Clients != c.heavyClients {
+			t.Fatalf("%+v: %v, %v", c, loads, err)
+		}
+		for _, l := range loads {
+			if longest := 1.3 * float64(l.Input+l.Output); l.Clients < 1 || longest > float64(c.context) || 10*l.Clients*(l.Input+l.Output) > 7*16*c.blocks {
+				t.Errorf("%+v: %+v", c, l)
+			}
+		}
+	}
+}
+
+func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := http.NewServeMux()
+		server.Handle("/", simulated(t, short...))
+		server.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"data":[{"id":"llama-3.1-8b","owned_by":"llamacpp","meta":{"n_ctx":400}}]}`)
+		})
+		if found := newSite(t, server).fit(short...).Findings; !found.Has("description_in_doubt") || !strings.Contains(fmt.Sprint(found), "sweep --target") {
+			t.Error(found)
+		}
+	})
+}

@@ -1,0 +1,3 @@
+package livefit
+
+import _ "github.com/reprise-sim/reprise/internal/testkit/nohub"

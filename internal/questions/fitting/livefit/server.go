@@ -1,0 +1,109 @@
+package livefit
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/live/probe"
+	"github.com/reprise-sim/reprise/live/wire"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Server is what a server says of itself.
+type Server struct {
+	URL        string       `json:"url"`
+	Model      string       `json:"model"`   // the name that it serves
+	Context    int          `json:"context"` // 0 if unknown
+	Workers    int          `json:"workers"` // behind a gateway; 0 if it is none
+	Simulated  bool         `json:"simulated"`
+	Speculates bool         `json:"speculates"`
+	LlamaCpp   bool         `json:"llama_cpp,omitempty"`
+	Settings   trace.Server `json:"settings"`
+}
+
+// Unsimulated says that no simulated engine schedules like the server, or returns "".
+func (s *Server) Unsimulated() string {
+	if !s.LlamaCpp {
+		return ""
+	}
+	return "The server is llama.cpp, which is not simulated, so a fit describes another engine: measure its capacity with reprise sweep --target."
+}
+
+// limitArgument is vLLM's name of its batch limit.
+const limitArgument = "max_num_seqs"
+
+// with returns a copy of the server that also reports one of vLLM's arguments.
+func (s Server) with(name string, value any) *Server {
+	args := map[string]json.RawMessage{}
+	maps.Copy(args, s.Settings.Args)
+	args[name], _ = json.Marshal(value) // a number or a text
+	s.Settings.Args = args
+	if name == limitArgument { // it was read from vLLM's gauges
+		s.Settings.Engine = cmp.Or(s.Settings.Engine, "vllm")
+	}
+	return &s
+}
+
+// pages fetches the pages of a server.
+type pages struct {
+	client *wire.Client
+	url    string
+	header http.Header
+}
+
+// newPages uses the key and the dialer of o. The caller must close the client.
+func newPages(url string, o *live.Options) *pages {
+	const timeout = 30 * time.Second
+	p := &pages{url: url, header: http.Header{}}
+	p.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
+	if o.Key != "" {
+		p.header.Set("Authorization", "Bearer "+o.Key)
+	}
+	return p
+}
+
+// get returns a page, or nil if the server has none.
+func (p *pages) get(ctx context.Context, path string) []byte {
+	text, status, err := p.client.Get(ctx, p.url+path, p.header)
+	if err != nil || status != http.StatusOK {
+		return nil
+	}
+	return text
+}
+
+func (p *pages) activity(ctx context.Context) serverinfo.Activity {
+	return serverinfo.ReadActivity(p.get(ctx, "/metrics"))
+}
+
+// Ask reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
+// SGLang list aliases and LoRA adapters after their model.
+func Ask(ctx context.Context, url string, o *live.Options) (*Server, error) {
+	p := newPages(strings.TrimRight(url, "/"), o)
+	defer p.client.Close()
+	first := gjson.GetBytes(p.get(ctx, "/v1/models"), "data.0.id").Str
+	c, err := (&probe.Prober{Client: p.client, URL: p.url, Header: p.header, Recorded: first}).Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var info serverinfo.Info
+	for _, path := range serverinfo.Pages {
+		info.Read(path, p.get(ctx, path))
+	}
+	s := &Server{URL: p.url, Model: c.Model, Context: c.MaxModelLen, Simulated: info.Simulated(), Settings: *info.Server()}
+	s.LlamaCpp = c.Dialect == dialect.LlamaCpp
+	s.Workers = len(gjson.GetBytes(p.get(ctx, dialect.WorkersPage), "workers").Array())
+	_, statesDrafts := config.Like(&s.Settings)["engine.speculative"]
+	s.Speculates = statesDrafts || p.activity(ctx).Speculates
+	return s, ctx.Err()
+}

@@ -1,3 +1,0 @@
-package target
-
-import _ "github.com/reprise-sim/reprise/internal/testkit/nohub"

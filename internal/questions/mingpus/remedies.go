@@ -1,0 +1,152 @@
+package mingpus
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/precision"
+)
+
+// WithRemedies adds settings with which the server starts to an error that has a [deploy.Retry]. It tries each of
+// them, so call it once, on an error that is about to be shown.
+func WithRemedies(err error) error {
+	retry, ok := errors.AsType[*deploy.Retry](err)
+	if !ok {
+		return err
+	}
+
+	sentences := Remedies(retry)
+	if sentences == nil {
+		return err
+	}
+
+	plainText := err.Error()
+	plain := usererr.Of(err)
+	amended := retry.Amend(func(message *usererr.Error) *usererr.Error { return appendRemedies(message, sentences) })
+	if err.Error() != plainText {
+		return err
+	}
+
+	// An error around the amended one has copied its text.
+	lines := amended.Remedies()
+	earlierLines := slices.DeleteFunc(plain.Remedies(), func(line string) bool { return line == deploy.UntriedRemedy })
+	statement := usererr.New("%s", plain.Statement()).OfFlag(plain.Flag()).Wrap(err)
+	return appendRemedies(statement, slices.Concat(earlierLines, lines[len(lines)-len(sentences):]))
+}
+
+func appendRemedies[S any](message *usererr.Error, sentences []S) *usererr.Error {
+	for _, sentence := range sentences {
+		message = message.Remedy("%v", sentence)
+	}
+	return message
+}
+
+// Remedies words the changes with which a refused server starts, or says why there are none.
+func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
+	s := &remedySearch{Retry: retry}
+	if sizes := s.startingSizes(); sizes != nil {
+		return []fmt.Stringer{usererr.Words("Use %s.", usererr.Or(sizes))}
+	}
+
+	offer := func(r *remedy, purpose string) (isOffered bool) {
+		if r == nil || r.err != nil {
+			return false
+		}
+		verb := "Or use"
+		if sentences == nil {
+			verb = "Use"
+		}
+		sentences = append(sentences, usererr.Words("%s %s%s.", verb, r.assignments(), purpose))
+		return true
+	}
+
+	short, lacksMemory := errors.AsType[*capacity.Shortage](s.Cause)
+	if lacksMemory && short.Utilization > 0 {
+		offer(s.find(setTo(tunable.MemoryShare, short.Utilization, true)), "")
+	}
+
+	unlimited := s.find(strategy{candidates: s.otherLayouts})
+	limited := s.find(strategy{candidates: s.otherLayouts, lowersLimits: true})
+	reason := s.lastReason
+	if !offer(unlimited, "") {
+		offer(limited, "")
+	} else if limited != nil && limited.numGPUs < unlimited.numGPUs {
+		offer(limited, ", which takes fewer GPUs")
+	}
+
+	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
+		if lacksMemory && offer(s.find(setTo(tunable.Weights, format.Name, true)), ", for a quantized checkpoint") {
+			break
+		}
+	}
+
+	switch {
+	case sentences != nil:
+		return sentences
+	case unlimited != nil && s.OwnedGPUs == 0:
+		return s.explainNoRemedy(unlimited, reason)
+	}
+	return s.explainNoRemedy(limited, reason)
+}
+
+// explainNoRemedy says what stands against the smallest layout that starts, or else why none does.
+func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.Stringer {
+	switch {
+	case smallest == nil && reason == "":
+		return nil
+	case smallest == nil:
+		return []fmt.Stringer{
+			usererr.Words("None of the usual layouts starts either: %s.", reason),
+			usererr.Words("Choose another GPU, engine or checkpoint."),
+		}
+	case s.OwnedGPUs > 0 && smallest.numGPUs > s.OwnedGPUs:
+		return []fmt.Stringer{usererr.Words("It starts on %d GPUs with %s, but you have %d.",
+			smallest.numGPUs, smallest.assignments(), s.OwnedGPUs)}
+	}
+	return []fmt.Stringer{usererr.Words("It fits with %s, but then %s", smallest.assignments(), usererr.Of(smallest.err).OneLine())}
+}
+
+// startingSizes lists the values that start in place of a parallel size that cannot shard the model.
+func (s *remedySearch) startingSizes() (sizes []int) {
+	refused, ok := errors.AsType[*invalid.Layout](s.Cause)
+	if !ok {
+		return nil
+	}
+
+	for size := 1; size <= gpusInNode; size *= 2 {
+		if r := s.find(setTo(refused.Key, size, false)); r != nil && r.err == nil && len(r.changes) == 1 {
+			sizes = append(sizes, size)
+		}
+	}
+	return sizes
+}
+
+// setTo is the strategy that gives a key one value.
+func setTo(key string, value any, lowersLimits bool) strategy {
+	candidates := func(*deploy.Deployment) []changes { return []changes{{key: value}} }
+	return strategy{candidates: candidates, lowersLimits: lowersLimits}
+}
+
+// assignments returns the words that make the changes, with the lowered limits last.
+func (r *remedy) assignments() fmt.Stringer {
+	var main, limits []any
+	for _, key := range slices.Sorted(maps.Keys(r.changes)) {
+		assignment := usererr.Key(key).To(r.changes[key])
+		if strings.HasSuffix(key, tunable.Context) || strings.HasSuffix(key, tunable.Sequences) {
+			limits = append(limits, assignment)
+		} else {
+			main = append(main, assignment)
+		}
+	}
+
+	format := strings.TrimSpace(strings.Repeat("%s ", len(r.changes)))
+	return usererr.Words(format, slices.Concat(main, limits)...)
+}

@@ -1,0 +1,196 @@
+package mingpus
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/predict"
+)
+
+// changes holds new values of settings by their keys.
+type changes = map[string]any
+
+// shortestContext is the least context that a remedy offers.
+const shortestContext = 2048
+
+// usualSequences is tried first in place of a higher max_num_seqs whose recurrent states leave no room.
+const usualSequences = 64
+
+// strategy is a kind of remedy.
+type strategy struct {
+	// candidates lists the changes to try for a pool, by their common keys.
+	candidates func(*deploy.Deployment) []changes
+	// lowersLimits allows a shorter context and fewer concurrent requests as well.
+	lowersLimits bool
+}
+
+// remedy is a set of changes with which every pool starts.
+type remedy struct {
+	changes changes
+	numGPUs int   // of one instance of each pool
+	err     error // with which the configuration is still refused, or nil
+}
+
+// remedySearch tries changes on a refused configuration.
+type remedySearch struct {
+	*deploy.Retry
+	lastReason string // for which a candidate did not start
+}
+
+// find applies a strategy to each pool that does not start. It returns nil if that leaves one.
+func (s *remedySearch) find(way strategy) *remedy {
+	applied := changes{}
+	for round := 0; ; round++ {
+		pools, err := s.Resolve(applied)
+		failing := slices.IndexFunc(pools, failsToStart)
+		if failing < 0 && len(applied) > 0 {
+			return &remedy{changes: applied, numGPUs: countGPUs(pools), err: err}
+		}
+		if failing < 0 || round > len(pools) { // pools that share a key may need different values
+			return nil
+		}
+
+		applied = s.startPool(failing, pools[failing], applied, way)
+		if applied == nil {
+			return nil
+		}
+	}
+}
+
+func failsToStart(p deploy.RetriedPool) bool {
+	return predict.Hardware(p.Latency) && (p.Memory == nil || p.Refusals() != nil)
+}
+
+func countGPUs(pools []deploy.RetriedPool) (numGPUs int) {
+	for _, p := range pools {
+		numGPUs += int(p.GPUs())
+	}
+	return numGPUs
+}
+
+// startPool adds the first candidate with which a pool starts to the applied changes, or returns nil.
+func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied changes, way strategy) changes {
+	withApplied := func(candidate changes) changes {
+		all := maps.Clone(applied)
+		if s.OwnedGPUs > 1 { // the size may only have been implied by their number
+			all[pool.KeyOf(tunable.TensorParallel)] = pool.Engine.TensorParallelSize
+		}
+		for key, value := range candidate {
+			all[pool.KeyOf(key)] = value
+		}
+		return all
+	}
+
+	search := &deploy.LayoutSearch[changes]{}
+	search.Resolve = func(candidate changes) (*deploy.Deployment, error) {
+		pools, err := s.Resolve(withApplied(candidate))
+		d := pools[index].Deployment
+		if d.Memory == nil {
+			return nil, cmp.Or(err, s.Cause)
+		}
+
+		search.Context = contextOf(d)
+		return d, nil
+	}
+	if way.lowersLimits {
+		search.Mend = func(candidate changes) (changes, bool) { return lowerLimits(search, candidate) }
+	}
+
+	for candidate := range search.Starting(way.candidates(pool.Deployment)) {
+		return withApplied(candidate)
+	}
+
+	s.lastReason = search.Reason
+	if search.Reason == "" && search.Errors != nil {
+		s.lastReason = usererr.Of(search.Errors[0]).Statement()
+	}
+	return nil
+}
+
+func contextOf(d *deploy.Deployment) int {
+	return *cmp.Or(d.Engine.MaxModelLen, &d.Sharded.Model.Positions)
+}
+
+// lowerLimits makes a candidate start with a shorter context, and if need be with fewer concurrent requests.
+func lowerLimits(search *deploy.LayoutSearch[changes], candidate changes) (mended changes, ok bool) {
+	d, _ := search.Resolve(candidate) // it only lacks memory
+	if d.Memory.Weights > d.Memory.Total {
+		return nil, false
+	}
+
+	mended = shortenContext(search, candidate, contextOf(d))
+	if mended != nil || !capacity.Hybrid(d.Sharded) {
+		return mended, mended != nil
+	}
+
+	sequences := min(usualSequences, d.Engine.MaxNumSeqs)
+	if short, isShort := errors.AsType[*capacity.Shortage](d.Shortage); isShort && short.MaxSeqs > 0 {
+		sequences = min(sequences, short.MaxSeqs)
+	}
+
+	for ; sequences > 0; sequences /= 2 {
+		fewer := withChange(candidate, tunable.Sequences, sequences)
+		if starts(search, fewer) {
+			return fewer, true
+		}
+		if shorter := shortenContext(search, fewer, contextOf(d)); shorter != nil {
+			return shorter, true
+		}
+	}
+	return nil, false
+}
+
+// shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
+func shortenContext(search *deploy.LayoutSearch[changes], candidate changes, context int) (longest changes) {
+	for tokens := shortestContext; tokens < context; tokens *= 2 {
+		shorter := withChange(candidate, tunable.Context, tokens)
+		d, err := search.Resolve(shorter)
+		if err != nil || d.Refusals() != nil || d.SurelyHeld() < tokens {
+			break
+		}
+		longest = shorter
+	}
+	return longest
+}
+
+func withChange(base changes, key string, value any) changes {
+	changed := maps.Clone(base)
+	changed[key] = value
+	return changed
+}
+
+// otherLayouts lists the layouts for a pool from the fewest GPUs up, each with only the sizes that it changes.
+func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []changes) {
+	present := layout{
+		tunable.TensorParallel:   d.Engine.TensorParallelSize,
+		tunable.PipelineParallel: max(1, d.Latency.Pipeline),
+	}
+	hasExperts := d.Sharded == nil || d.Sharded.Model.MoE() // or may have
+	choices := layoutChoices{
+		ownedGPUs: s.OwnedGPUs,
+		onlyTP:    d.Engine.DPSize > 1 && d.Sharded != nil,
+		triesEP:   hasExperts && d.Latency.ExpertGPUs == 0 && !d.Latency.AllExpertGPUs,
+	}
+
+	for _, sizes := range choices.list() {
+		stageGPUs := sizes[tunable.TensorParallel] * d.Engine.DPSize
+		if groups := d.Latency.ExpertGPUs; hasExperts && groups > 0 && stageGPUs%groups != 0 {
+			sizes[tunable.ExpertParallel] = stageGPUs
+		}
+
+		candidate := changes{}
+		for key, size := range sizes {
+			if size != present[key] {
+				candidate[key] = size
+			}
+		}
+		candidates = append(candidates, candidate)
+	}
+	return candidates
+}

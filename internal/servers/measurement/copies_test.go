@@ -1,0 +1,29 @@
+package measurement
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
+)
+
+func TestCopiesOfABenchmarkKeepItsHits(t *testing.T) {
+	for name, c := range map[string]struct {
+		reuse         reuse
+		listedHit     int32
+		wantHitTokens int // of ten prompts with 100 tokens
+	}{
+		"one prefix":       {reuse: reuse{prefixTokens: 80}, wantHitTokens: 9 * 80},
+		"two prefixes":     {reuse: reuse{prefixTokens: 80, prefixes: 2, inTurn: true}, wantHitTokens: 8 * 80},
+		"a cached share":   {reuse: reuse{cached: 0.4}, wantHitTokens: 9 * 40},
+		"listed hits":      {listedHit: 60, wantHitTokens: 9 * 60},
+		"repeated prompts": {reuse: reuse{repeats: repeats{entries: 3}}, wantHitTokens: 7 * 100},
+	} {
+		t.Run(name, func(t *testing.T) {
+			requests := slices.Repeat([]request{{input: 100, output: 5, cached: c.listedHit}}, 10)
+			benchmark := traceOf(requests, c.reuse, Images{})
+			expect.Equal(t, "cached tokens", copylaw.Check(t, benchmark), c.wantHitTokens)
+		})
+	}
+}

@@ -1,0 +1,199 @@
+package measurement
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Figures are what a measurement says of its requests as a whole. Unknown ones are NaN.
+type Figures struct {
+	metrics.Latencies
+	Completed, Failed         int
+	InputTokens, OutputTokens float64 // means over the completed requests
+	OutputRate                float64 // tokens per second
+
+	times      []Times // nil for a summary
+	loggedRate float64 // arrivals per second in a gateway's log, or else 0
+}
+
+// Figures returns those of a source without a Trace. They come from its requests if it lists them with times.
+func (s *Source) Figures() Figures {
+	r := &s.summary
+	f := Figures{Latencies: r.latencies, Completed: r.completed, Failed: r.failed,
+		InputTokens: r.input.mean, OutputTokens: r.output.mean, OutputRate: math.NaN()}
+	if r.outputRate > 0 && !math.IsInf(r.outputRate, 0) {
+		f.OutputRate = r.outputRate
+	}
+	if r.requests != nil {
+		f.describe(r.requests)
+	}
+	return f
+}
+
+// figures returns those of the compared requests of a load with starts. Segments of a log have no throughput.
+func (l *Load) figures() Figures {
+	var requests []request
+	var span Span
+	var lastStartMs float64
+	for _, part := range l.Parts {
+		_ = trace.Each(part.Trace, func(t *trace.Task) error { // it is in memory
+			n := &t.Nodes[0]
+			if times, compared := l.byID[n.ID]; compared {
+				requests = append(requests, request{input: n.InputTokens, output: n.OutputTokens, ttftMs: times.TTFTMs, e2eMs: times.E2EMs})
+				lastStartMs = max(lastStartMs, t.ReleaseMs)
+				span.Add(t.ReleaseMs, t.ReleaseMs+times.E2EMs, n.OutputTokens)
+			}
+			return nil
+		})
+	}
+	f := Figures{Completed: l.Measured, Failed: l.LeftOut[reasonFailed] + l.LeftOut[tasks.FailedRequest], OutputRate: math.NaN()}
+	f.describe(requests)
+	if l.Compared == l.Measured && len(l.Parts) == 1 {
+		f.OutputRate = span.OutputRate()
+	}
+	if !l.Benchmark && lastStartMs > span.fromMs {
+		f.loggedRate = 1000 * float64(len(requests)-1) / (lastStartMs - span.fromMs)
+	}
+	return f
+}
+
+// Span is the time from the first start to the last end of some requests.
+type Span struct{ fromMs, toMs, tokens float64 }
+
+// Add counts a request.
+func (s *Span) Add(startMs, endMs float64, outputTokens int32) {
+	if s.tokens == 0 || startMs < s.fromMs {
+		s.fromMs = startMs
+	}
+	s.toMs = max(s.toMs, endMs)
+	s.tokens += float64(outputTokens)
+}
+
+// OutputRate returns the output tokens per second.
+func (s *Span) OutputRate() float64 { return 1000 * s.tokens / (s.toMs - s.fromMs) }
+
+// latency is one of the three times of a request.
+type latency struct {
+	name       string
+	statistics *metrics.Distribution
+	of         func(Times) float64
+}
+
+func (f *Figures) latencies() [3]latency {
+	return [...]latency{
+		{"TTFT", &f.TTFT, func(t Times) float64 { return t.TTFTMs }},
+		{"TPOT", &f.TPOT, func(t Times) float64 { return t.TPOTMs }},
+		{"E2E", &f.E2E, func(t Times) float64 { return t.E2EMs }},
+	}
+}
+
+// sorted returns the known values of a latency.
+func (f *Figures) sorted(l latency) []float64 {
+	values := make([]float64, len(f.times))
+	for i, t := range f.times {
+		values[i] = l.of(t)
+	}
+	return stats.Sorted(values)
+}
+
+func (f *Figures) describe(requests []request) {
+	var input, output float64
+	for _, r := range requests {
+		input += float64(r.input)
+		output += float64(r.output)
+		times, _ := derive(r.ttftMs, r.e2eMs, r.output)
+		f.times = append(f.times, times)
+	}
+	f.InputTokens = input / float64(len(requests))
+	f.OutputTokens = output / float64(len(requests))
+	for _, l := range f.latencies() {
+		if v := f.sorted(l); len(v) > 0 {
+			at := func(q float64) float64 { return stats.Quantile(v, q) }
+			*l.statistics = metrics.Distribution{N: int64(len(v)), Mean: stats.Mean(v), Std: math.NaN(),
+				Min: at(0), Median: at(0.5), P75: at(0.75), P90: at(0.9), P95: at(0.95), P99: at(0.99), Max: at(1)}
+		}
+	}
+}
+
+// Judge says for each bound of an SLO which share of the completed requests met it. The percentiles of a summary
+// only enclose that share.
+func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
+	for i, bound := range []*float64{slo.TTFTMs, slo.ITLMs, slo.E2EMs} {
+		if bound == nil {
+			continue
+		}
+		l := f.latencies()[i]
+		low, high := f.within(l, *bound)
+		share := human.Percent(low) + " to " + human.Percent(high)
+		switch high - low {
+		case 0:
+			share = human.Attainment(low)
+		case 1:
+			share = "an unknown share"
+		}
+		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.", l.name, human.Duration(*bound), share))
+	}
+	return sentences
+}
+
+// within returns the least and the largest share of the requests that can have met a bound.
+func (f *Figures) within(l latency, boundMs float64) (low, high float64) {
+	if v := f.sorted(l); len(v) > 0 {
+		met, _ := slices.BinarySearch(v, math.Nextafter(boundMs, math.Inf(1)))
+		share := float64(met) / float64(len(v))
+		return share, share
+	}
+	d := l.statistics
+	for _, p := range []struct{ share, ms float64 }{
+		{0, d.Min}, {0.5, d.Median}, {0.75, d.P75}, {0.9, d.P90}, {0.95, d.P95}, {0.99, d.P99}, {1, d.Max},
+	} {
+		if p.ms > boundMs {
+			return low, p.share
+		}
+		if p.ms > 0 {
+			low = p.share
+		}
+	}
+	return low, 1
+}
+
+// Findings names the failed requests.
+func (f *Figures) Findings() (found metrics.Findings) {
+	if f.Failed > 0 {
+		found.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.", f.Failed, human.Plural(f.Failed+f.Completed, "request"))
+	}
+	return found
+}
+
+// Overload says that a server completed far fewer requests a second than were sent, so that they queued.
+type Overload struct {
+	Sent   float64 `json:"sent_req_s"`
+	Served float64 `json:"served_req_s"`
+}
+
+// Overload returns nil unless requests came at a rate that the server did not keep up with. serviceMs is their TTFT
+// without a queue. The last answers stretch every benchmark, so most of the TTFT must also be a wait.
+func (f *Figures) Overload(pace Pace, serviceMs float64) *Overload {
+	const longWaitMs = 2000
+	if f.loggedRate > 0 {
+		pace = Pace{Rate: f.loggedRate}
+	}
+	if pace.Rate == 0 || math.IsInf(pace.Rate, 0) || pace.Concurrency > 0 { // clients that wait send no more than is served
+		return nil
+	}
+	o := &Overload{Sent: pace.Rate, Served: f.OutputRate / f.OutputTokens}
+	chance := 2 / math.Sqrt(float64(f.Completed)) // of drawn arrivals
+	ttftMs := optional.IfNaN(f.TTFT.Median, f.TTFT.Mean)
+	if ttftMs-serviceMs > max(longWaitMs, serviceMs) && o.Served*(1+chance) < o.Sent {
+		return o
+	}
+	return nil
+}

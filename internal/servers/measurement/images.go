@@ -1,0 +1,238 @@
+package measurement
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/imagesize"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Images describes the images of each request of a benchmark. Zero values are unknown.
+type Images struct {
+	Count  int
+	Tokens int // of all of them
+	// Rule gives the tokens of an image. It is nil if the servers take none, or the user has ruled them out.
+	Rule func(width, height int) int
+
+	inDataSet   bool           // the benchmark's data set has images
+	onlyText    bool           // it is known to have none
+	randomFlags string         // see randomMedia
+	textTokens  float64        // of a prompt of random-mm
+	size        imagesize.Size // of each, by the benchmark's settings
+	uncounted   bool           // the stated input length is known to lack their tokens
+}
+
+// sizedImages returns the images that a benchmark's settings state. An impossible number or size stays unknown.
+func sizedImages(count, width, height int) Images {
+	size, valid := imagesize.Parse(fmt.Sprintf("%dx%d", width, height))
+	if !valid || count == 0 || count > imagesize.MostImages {
+		return Images{inDataSet: count > 0}
+	}
+	return Images{Count: count, size: size, inDataSet: true}
+}
+
+// imagesOfGuideLLM reads SyntheticImageDataArgs. Of other data, the metrics tell only that it has images.
+func imagesOfGuideLLM(benchmark, report gjson.Result) Images {
+	sources := report.Get(`config.spec.data.#(kind=="synthetic_image")#`).Array()
+	if len(sources) != 1 {
+		return Images{inDataSet: len(sources) > 0 || number(benchmark, "metrics.image.pixels.input.successful.mean") > 0}
+	}
+	return sizedImages(cmp.Or(count(sources[0], "images_per_request"), 1), count(sources[0], "width"), count(sources[0], "height"))
+}
+
+// HasImages reports whether some requests of the load have images.
+func (l *Load) HasImages() bool {
+	return slices.ContainsFunc(l.Parts, func(p Part) bool { return p.Trace.Report().ImageCalls > 0 })
+}
+
+// imagesOfServingBenchmark reads SGLang's vision tokens, which are part of the input. Only the benchmark's
+// arguments count the images. vLLM's results state neither.
+func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
+	m.Tokens = int(min(math.Round(number(v, "total_input_vision_tokens")/float64(max(1, completed))), longestCall/2))
+	name := dataSetOf(v)
+	if m.Tokens > 0 && (name == "" || name == "image") {
+		m.Count = count(v, "image_count")
+		if v.Get("random_image_count").Bool() { // from 1 to that number
+			m.Count = (1 + m.Count) / 2
+		}
+	}
+	m.inDataSet = slices.Contains([]string{"image", "mmmu", "random-mm", "custom_mm", "custom_image"}, name)
+	switch name {
+	case "random", "random-ids", "sonnet", "burstgpt", "prefix_repetition", "generated-shared-prefix":
+		m.onlyText = true
+	case "hf":
+		m.inDataSet = imageSets.MatchString(v.Get("dataset_path").Str + v.Get("hf_name").Str)
+	case "random-mm":
+		m.randomFlags = v.Get(randomMedia).Str
+		m.textTokens = number(v, "random_input_len")
+	}
+	return m
+}
+
+// randomMedia is the key for the lines of a printed result with the flags of vLLM's data set random-mm.
+const randomMedia = "random_mm"
+
+var (
+	// imageSets matches the Hugging Face data sets with images that vLLM's benchmark reads (IS_MULTIMODAL).
+	imageSets       = regexp.MustCompile(`(?i)vision-?arena|llava-onevision|mmstar`)
+	otherMediaSets  = regexp.MustCompile(`(?i)^custom_audio|^hf .*(mmvu|speech|voxpopuli|tedlium|/ami$)`)
+	randomMediaFlag = regexp.MustCompile(`random.mm.(bucket|base)`)
+	randomItems     = regexp.MustCompile(`base.items.per.request[= ]([^ ,)]*)`)
+	randomBucket    = regexp.MustCompile(`\((\d{2,4}), ?(\d{2,4}), ?(\d+)\)"?: ?([\d.]+)`) // height, width, frames: weight
+)
+
+// readRandomFlags takes the mean images of random-mm from its flags, unless they lack the sizes or ask for videos.
+func (m *Images) readRandomFlags(rule func(width, height int) int) {
+	items := int64(1)
+	if stated := randomItems.FindStringSubmatch(m.randomFlags); stated != nil {
+		items = gjson.Parse(stated[1]).Int()
+	}
+	var tokens, weights float64
+	for _, bucket := range randomBucket.FindAllStringSubmatch(m.randomFlags, -1) {
+		weight := gjson.Parse(bucket[4]).Float()
+		size, valid := imagesize.Parse(bucket[2] + "x" + bucket[1])
+		if !valid || bucket[3] != "1" && weight > 0 {
+			return
+		}
+		tokens += float64(weight * float64(size.In(rule)))
+		weights += weight
+	}
+	if tokens/weights > 0 && items > 0 && items <= imagesize.MostImages {
+		m.Count = cmp.Or(m.Count, int(items))
+		m.Tokens = m.Count * int(math.Round(tokens/weights))
+	}
+}
+
+// takeImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
+// Their tokens add to an input that is known to lack them, or is too short to include them, because
+// older versions of vLLM's benchmark count only text.
+func (r *result) takeImages(stated Images, l *Load) error {
+	l.TakesImages = true
+	m := &r.images
+	m.Count = cmp.Or(stated.Count, m.Count)
+	switch {
+	case m.Tokens > 0:
+		return nil
+	case m.onlyText:
+		if stated.Count > 0 || stated.Tokens > 0 {
+			l.Findings.AddAtMost(metrics.Note, "images", "The stated images do not apply to %s, whose data set has only text.", l.Name)
+		}
+		return nil
+	case stated.Tokens > 0:
+		m.Count = max(1, m.Count)
+		m.Tokens = stated.Tokens / max(1, stated.Count) * m.Count
+	case stated.Rule != nil && m.size.Width > 0:
+		m.Tokens = m.Count * m.size.In(stated.Rule)
+	case stated.Rule != nil:
+		m.readRandomFlags(stated.Rule)
+	}
+	l.silentOnImages = !m.inDataSet
+	switch {
+	case m.Tokens > 0 && m.uncounted:
+		l.countsOnlyText = true
+	case m.Tokens > 0:
+		l.countsOnlyText = r.input.mean <= float64(m.Tokens) || r.input.mean < m.textTokens+float64(m.Tokens/2)
+	case stated.Count > 0:
+		return usererr.New("the file does not say how many tokens its images have").
+			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
+	case m.size.Width > 0:
+		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.", l.Name,
+			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
+	case m.inDataSet:
+		l.Findings.Add("images", "The requests of %s have images, which count as text because it does not describe them: %s.", l.Name, advice.On("", "give --images and --image-size"))
+	}
+	if l.countsOnlyText {
+		r.input.mean += float64(m.Tokens)
+		r.input.median = 0
+		r.requests = slices.Clone(r.requests)
+		for i := range r.requests {
+			r.requests[i].input += int32(m.Tokens)
+		}
+	}
+	return nil
+}
+
+// addImages gives the listed calls of a benchmark the images of its data set. Each turn adds its own to the prompt.
+func (l *Load) addImages(calls []*trace.Task, summary result, stated Images) error {
+	if !summary.images.inDataSet {
+		return nil
+	}
+	if err := summary.takeImages(stated, l); err != nil || summary.images.Tokens == 0 {
+		return err
+	}
+	var cached, prompt float64
+	for _, c := range calls {
+		n := &c.Nodes[0]
+		recorded := tasks.Recorded(n)
+		if recorded == nil {
+			continue
+		}
+		tokens := int32(min(int(n.Turn+1)*summary.images.Tokens, longestCall))
+		if l.countsOnlyText {
+			if recorded.CachedTokens == n.InputTokens { // the reader has cut a hit to the text
+				recorded.CachedTokens += tokens
+			}
+			n.InputTokens += tokens
+		}
+		n.Details.Images = (n.Turn + 1) * int32(summary.images.Count)
+		n.Details.ImageTokens = min(tokens, n.InputTokens)
+		cached += float64(recorded.CachedTokens)
+		prompt += float64(n.InputTokens)
+	}
+	l.Cached = cmp.Or(cached/prompt, math.NaN())
+	return nil
+}
+
+// WithImage returns the load with an image of so many tokens in each request, or nil if its images are known.
+func (l *Load) WithImage(tokens int) *Load {
+	if !l.silentOnImages || l.HasImages() {
+		return nil
+	}
+	other, err := l.rebuildWith(Images{Tokens: tokens})
+	if err != nil {
+		return nil
+	}
+	other.Figures = l.Figures
+	return other
+}
+
+// CheckStatedImages names the results, among several, that have images only on the user's word. It refuses one whose
+// input is taken to include them while that of another cannot, since the same benchmark counts in only one way.
+func CheckStatedImages(loads []*Load, found *metrics.Findings) error {
+	short := slices.IndexFunc(loads, func(l *Load) bool { return l.countsOnlyText })
+	var names []string
+	for _, l := range loads {
+		if !l.silentOnImages || !l.HasImages() {
+			continue
+		}
+		if short >= 0 && !l.countsOnlyText {
+			return usererr.New("it is unclear whether --images applies to %s as it does to %s, whose prompts are shorter than their images",
+				l.Name, loads[short].Name).
+				Remedy("Give these files one at a time, or paste the benchmark's command with its --dataset-name above the printed result.")
+		}
+		names = append(names, l.Name)
+	}
+	if len(loads) > 1 && names != nil {
+		found.Add("images", "The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.", strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// details returns the images as a call holds them, or nil.
+func (m Images) details() *trace.Details {
+	if m.Tokens == 0 {
+		return nil
+	}
+	return &trace.Details{Images: int32(m.Count), ImageTokens: int32(m.Tokens)}
+}

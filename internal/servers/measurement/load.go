@@ -1,0 +1,468 @@
+package measurement
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/sheet"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Load is one load under which servers were measured.
+type Load struct {
+	Name, Digest string
+	Benchmark    bool              // a benchmark tool or a run of Reprise wrote it, not a gateway
+	Server       serverinfo.Report // what its file says of the server
+	Drafts       Drafts
+
+	// Parts are simulated one by one. Each starts on idle servers.
+	Parts []Part
+	// Instances counts the servers that a log names, each of which is a part; 0 if it names fewer than two.
+	Instances int
+	// Rebuilt is set if the starts of the requests are unknown, and drawn from the benchmark's settings.
+	Rebuilt bool
+	// Pace is how a benchmark sent its requests, as far as that is known.
+	Pace Pace
+	// Figures are the measured latencies and throughput.
+	Figures Figures
+
+	// Times are those of the requests to compare, or nil for a result that has only Medians.
+	Times   []Times
+	Medians Times // or means: see [Load.Statistic]
+	// Compared counts the requests behind Medians, and Measured all that have times.
+	Compared, Measured int
+	LeftOut            map[string]int // requests without usable times, by reason
+	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
+	// Shares is set if the simulated prompts can share prefixes, because the file says how they do.
+	Shares bool
+	// Duplicates counts the compared requests that have the same start, lengths and times as exactly one other.
+	Duplicates int
+	// Unstreamed counts the compared requests whose TTFT is not used, because it is their whole latency.
+	Unstreamed int
+	// DerivedTPOT is set if a summary lacks the TPOT, which then follows from its other figures.
+	DerivedTPOT bool
+	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
+	FromEnds bool
+
+	NotRead  []string // the columns of a log that were not read
+	Doubt    Doubt
+	Findings metrics.Findings
+
+	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
+	RandomTokens bool
+	// TakesImages is set if the images that the user states apply to it, as they do not to a log.
+	TakesImages bool
+
+	byID  map[string]Times
+	means []string // the names of the times in Medians that are means
+
+	silentOnImages bool         // it is rebuilt from a result that does not say whether it had images
+	countsOnlyText bool         // the tokens of images were added to the input that it states
+	guess          *spreadGuess // nil unless the spread of its outputs is inferred
+	rebuildWith    func(Images) (*Load, error)
+}
+
+// Statistic names what Medians holds: "median", or "mean" for a summary that states no median.
+func (l *Load) Statistic() string { return l.StatisticOf("E2E") }
+
+// StatisticOf is [Load.Statistic] for "TTFT", "TPOT" or "E2E". A summary may mix the two.
+func (l *Load) StatisticOf(name string) string {
+	if slices.Contains(l.means, name) {
+		return "mean"
+	}
+	return "median"
+}
+
+// Summarize returns the load's statistics of simulated times.
+func (l *Load) Summarize(list []Times) Times {
+	t, f := Quantiles(list, 0.5), Figures{times: list}
+	for i, ms := range []*float64{&t.TTFTMs, &t.TPOTMs, &t.E2EMs} {
+		if slices.Contains(l.means, timeNames[i]) {
+			*ms = stats.Mean(f.sorted(f.latencies()[i]))
+		}
+	}
+	return t
+}
+
+var timeNames = []string{"TTFT", "TPOT", "E2E"}
+
+// Part is a trace that reproduces a load, or a share of it.
+type Part struct {
+	Trace   trace.Trace
+	Arrival workload.Settings
+}
+
+// Compares returns the measured times of a request, and whether it is compared. A request that is not compared is
+// simulated only for its effect on the others.
+func (l *Load) Compares(id string) (Times, bool) {
+	if l.byID == nil {
+		return l.Medians, true
+	}
+	t, ok := l.byID[id]
+	return t, ok
+}
+
+// setTimes stores the times to compare, without the metrics for which their clock is too coarse.
+func (l *Load) setTimes(c *timeSet) {
+	l.Doubt = c.doubt()
+	coarse := c.coarseness()
+	for _, t := range c.times {
+		l.Times = append(l.Times, coarse.usable(t))
+	}
+	for id, t := range l.byID {
+		l.byID[id] = coarse.usable(t)
+	}
+	l.Medians = Quantiles(l.Times, 0.5)
+	l.Compared = len(l.Times)
+}
+
+// Options say how to read a file.
+type Options struct {
+	// Complete, if set, fills in the options that depend on the servers, given what a measurement says of them.
+	Complete func(*serverinfo.Report, *Options) error
+	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
+	Open func(path string, asLog bool) (trace.Trace, error)
+	// SharedPrefix is the number of tokens with which all prompts of a benchmark start, if the user says so.
+	SharedPrefix int
+	// Spread is the coefficient of variation of a summary's lengths, if the user states it.
+	Spread *float64
+	// Images are those of each request of a summary, if the user states them.
+	Images Images
+	// Window is the part of a log whose requests are compared. The others are only load.
+	Window metrics.Window
+	// Pace replaces what a result without start times says of its load, where its fields are not zero.
+	Pace Pace
+	// Fleet is the number of servers that the user stated, or 0. With Pooled, the fleet has several
+	// pools or shared caches, so its instances cannot be simulated one by one.
+	Fleet  int
+	Pooled bool
+
+	// Rerun asks what the same benchmark would measure on another server. Each stage is then a load, and a closed
+	// loop starts its requests when simulated ones end, not at the measured times.
+	Rerun bool
+
+	sweepSpread float64 // of the outputs of a closed loop whose own times show none
+	ofRun       bool    // the log is that of a run
+}
+
+// Formats of the trace readers for the results of benchmark tools.
+var (
+	resultFormats    = []string{"vllm-bench", "guidellm"}
+	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
+	// lengthFormats have no content of prompts.
+	lengthFormats = append([]string{sheet.Name, sheet.JSONName, "burstgpt", "assumed"}, resultFormats...)
+)
+
+// IsBenchmark reports whether a benchmark tool wrote a trace.
+func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, t.Header().Format) }
+
+// Read returns a load for each [Source] of a path, or that of a run's folder. A result is rebuilt from its summary
+// if it lacks the starts of its requests, or lists only a sample of them.
+func Read(path string, o Options) (loads []*Load, err error) {
+	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
+		if o.Complete != nil {
+			if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
+				return nil, err
+			}
+		}
+		return readRun(path, o)
+	}
+	r := Reader{Open: o.Open, Stages: o.Rerun}
+	defer r.Close()
+	sources, err := r.Sources(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range sources {
+		report := s.report()
+		if o.Complete != nil {
+			if err := o.Complete(&report, &o); err != nil {
+				return nil, err
+			}
+		}
+		l, err := s.load(o)
+		if err != nil {
+			return nil, invalid.InFile(s.Name, err)
+		}
+		l.Server = report
+		loads = append(loads, l)
+	}
+	return loads, nil
+}
+
+// readRun returns the load of a replay or a simulation.
+func readRun(dir string, o Options) ([]*Load, error) {
+	t, err := o.Open(filepath.Join(dir, rundir.RequestsFile), false)
+	if err != nil {
+		return nil, err
+	}
+	o.ofRun = true
+	l, err := ofTrace(dir, t, result{}, o)
+	if err != nil {
+		return nil, usererr.Of(err).At(dir)
+	}
+	l.NotRead = nil // the columns are Reprise's own
+	l.Benchmark = true
+	l.Figures = l.figures()
+	r, err := rundir.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool { return !slices.Contains(lengthFormats, t.Format) })
+	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
+		l.Shares = true
+	} else if hadContent && !l.Shares {
+		l.Findings.Add("reuse_differs", "The servers of %s did not report their cached tokens, so the fit mistakes any prefix cache hits for speed: "+
+			"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
+	}
+	return []*Load{l}, nil
+}
+
+// ErrNoTimes is the cause of refusing a log that only describes traffic.
+var ErrNoTimes = usererr.New("the file has no measured times")
+
+var (
+	errUnmeasured = usererr.Of(ErrNoTimes).
+			Remedy("Give a request log with each request's arrival time and a column such as ttft_ms or latency_ms.")
+	errNoTimes = errUnmeasured.
+			Advise("", "Name another column with --column ttft=NAME.").
+			Remedy("Or give a benchmark's result (see reprise fit --help).")
+)
+
+// whyUnmeasured returns the error for a trace without measured times. A reader takes those only beside arrivals, so
+// if these are missing, the error has its note on them.
+func whyUnmeasured(r *trace.Report, general error) error {
+	notes := r.AllNotes()
+	first := slices.IndexFunc(notes, func(note trace.Note) bool { return note.OnArrivals })
+	if r.Untimed == 0 || first < 0 {
+		return general
+	}
+
+	note := notes[first]
+	refusal := usererr.Needs("the log", "each request's arrival time beside its measured times")
+	if note.Advice.Text != "" {
+		return refusal.Advise(note.Advice.Key, "%s", human.Sentence(note.Text))
+	}
+	return refusal.Remedy("%s", human.Sentence(note.Text))
+}
+
+// ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
+func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, error) {
+	if t.Report().Measured == 0 {
+		return nil, whyUnmeasured(t.Report(), errNoTimes)
+	}
+	t, err := tasks.Opposite(t, tasks.UnexplainedHits) // the measured times are those with all logged hits
+	if err != nil {
+		return nil, err
+	}
+	l := &Load{
+		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
+		LeftOut: map[string]int{}, byID: map[string]Times{},
+	}
+	l.Drafts = summary.drafts
+	l.RandomTokens = summary.randomTokens
+	l.takeReport(t, o)
+	if o.Pace != (Pace{}) {
+		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
+	}
+	all, err := indexLog(t, l.LeftOut)
+	if err != nil {
+		return nil, err
+	}
+	if err := all.confine(o.Window); err != nil {
+		return nil, err
+	}
+	l.Measured = all.measured
+	calls, err := l.collect(t, all.choose(t))
+	if err != nil {
+		return nil, err
+	}
+	if l.Compared == 0 && !l.Doubt.Impossible {
+		return nil, usererr.New("no request has usable times (%s)", Reasons(l.LeftOut)).Remedy(giveCompletedRequests)
+	}
+	if tasks.HasNote(t, tasks.StampedAtEnd) {
+		l.FromEnds = true
+		startEarlier(calls)
+	}
+	h := t.Header()
+	l.Shares = h.Depth != trace.Lengths || h.Extended
+	if l.Benchmark && !l.Shares {
+		if err := l.addImages(calls, summary, o.Images); err != nil {
+			return nil, err
+		}
+		if err := l.share(calls, &summary, o.SharedPrefix); err != nil {
+			return nil, err
+		}
+		h.Extended = l.Shares
+	}
+	l.divide(h, calls, l.separable(all, o))
+	return l, nil
+}
+
+// noLoad lists the reasons for leaving out a row that put no load on the servers.
+var noLoad = []string{
+	trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows,
+	trace.OtherModel, trace.NoCall, tasks.NeverBegun, tasks.ClientError,
+}
+
+// takeReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
+// as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
+// factor too little for a finding.
+func (l *Load) takeReport(t trace.Trace, o Options) {
+	const mostLost = 0.05
+	lost := 0
+	for _, left := range t.Report().LeftOut {
+		l.LeftOut[left.Reason] += left.Rows
+		if !slices.Contains(noLoad, left.Reason) {
+			lost += left.Rows
+		}
+	}
+	found := rundir.TraceFindings(t, !l.Benchmark)
+	if share := float64(lost) / float64(lost+t.Report().Calls); share > mostLost && found.Has("rows_left_out") {
+		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, they seem slower than they are: "+
+			"give them token counts, and remove only those that were refused.", human.Percent(share), l.Name)
+	}
+	for _, f := range found {
+		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
+		if !counted && !o.ofRun {
+			l.Findings.Join(f)
+		}
+	}
+}
+
+// share gives the calls of a benchmark the prefixes that they or their summary state.
+func (l *Load) share(calls []*trace.Task, summary *result, sharedPrefix int) error {
+	r := summary.reuse
+	if r.dataSet == conversations { // Each call names its conversation, so the shared prefixes are known.
+		r.dataSet = ""
+	}
+	if l.Cached > 0 {
+		r.cached = l.Cached
+	}
+	r, err := r.with(sharedPrefix)
+	if err != nil {
+		return err
+	}
+	cached := make([]int32, len(calls))
+	for i, c := range calls {
+		if recorded := tasks.Recorded(&c.Nodes[0]); recorded != nil {
+			cached[i] = recorded.CachedTokens
+		}
+	}
+	l.Cached = cmp.Or(min(r.cached, 1), math.NaN())
+	l.Shares = r.share(calls, cached)
+	l.nameUnrebuilt(summary, r)
+	return nil
+}
+
+// collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
+func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
+	c := timeSet{recorded: t.Header().Date != ""}
+	var cached, prompt int64
+	type identity struct {
+		recorded      string
+		input, output int32
+	}
+	alike := map[identity]int{}
+	next := 0
+	err = eachCall(t, func(one call) error {
+		if next == len(roles) {
+			return usererr.New("the file changed while it was being read").Remedy("Give a copy that nothing writes to.")
+		}
+		role := roles[next]
+		next++
+		if role == unused {
+			return nil
+		}
+		n := *one.Node
+		n.After, n.NotBeforeMs = nil, 0
+		n.Extends, n.Keep = -1, 0
+		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: one.startMs, Nodes: []trace.Node{n}}).Clone())
+		times, unusable := timesOf(&n)
+		if role == compared && c.add(times, unusable, n.OutputTokens) {
+			l.byID[n.ID] = times
+			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
+				l.Unstreamed++
+			}
+			cached += int64(n.Details.Recorded.CachedTokens)
+			prompt += int64(n.InputTokens)
+			alike[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
+		}
+		return nil
+	})
+	l.setTimes(&c)
+	for _, n := range alike {
+		if n == 2 { // More than two are taken for a burst of equal requests.
+			l.Duplicates += n
+		}
+	}
+	l.Cached = math.NaN()
+	if cached > 0 {
+		l.Cached = float64(cached) / float64(prompt)
+	}
+	return calls, err
+}
+
+// separable reports whether the instances that a log names are simulated one by one, and if so, stores their
+// number. If it ignores a column with several names, a finding says why. A number of instances that the user
+// states wins over the column.
+func (l *Load) separable(all *logIndex, o Options) bool {
+	const fewest = 5 // requests of an instance on average; fewer suggest that the names are those of connections
+	named := len(all.instances)
+	ignored := func(why string) bool {
+		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))
+		return false
+	}
+	switch {
+	case named <= 1: // one name may be that of a router or a Service
+		return false
+	case o.ofRun && o.Pooled: // every run has the column
+		return false
+	case o.Pooled:
+		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
+	case 10*all.withInstance < 9*all.measured:
+		return ignored("it is empty in more than a tenth of the rows")
+	case all.withInstance < fewest*named:
+		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
+	case o.Fleet > 0 && o.Fleet != named:
+		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, named, o.Fleet)
+		return false
+	}
+	l.Instances = named
+	return true
+}
+
+// divide makes the parts: one for all calls, or one for each instance. In the second case, calls that name no
+// instance are not simulated.
+func (l *Load) divide(h trace.Header, calls []*trace.Task, separate bool) {
+	instance := func(t *trace.Task) string {
+		if !separate {
+			return ""
+		}
+		return instanceOf(&t.Nodes[0])
+	}
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(instance(a), instance(b)) })
+	for len(calls) > 0 {
+		n := 1
+		for n < len(calls) && instance(calls[n]) == instance(calls[0]) {
+			n++
+		}
+		if !separate || instance(calls[0]) != "" {
+			l.Parts = append(l.Parts, Part{trace.Of(h, calls[:n]...), workload.Defaults()})
+		}
+		calls = calls[n:]
+	}
+}

@@ -1,0 +1,193 @@
+package measurement
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// This file reads the block "Serving Benchmark Result" that vllm bench serve (vllm/benchmarks/serve.py) and
+// SGLang's benchmark (sglang/benchmark/server_traffic.py) print. It translates each block into the JSON that
+// the same run would have saved, so that both forms give one result.
+
+// printedSettings maps the labels that stand before a block's figures to the keys of the JSON.
+var printedSettings = map[string]string{
+	"backend":                       "backend",
+	"traffic request rate":          "request_rate",
+	"request rate configured (rps)": "request_rate",
+	"traffic ramp-up strategy":      "ramp_up_strategy",
+	"burstiness factor":             "burstiness",
+	"maximum request concurrency":   "max_concurrency",
+	"max request concurrency":       "max_concurrency",
+	"max reqeuest concurrency":      "max_concurrency", // as older versions of SGLang spell it
+}
+
+// printedFigures does the same for the figures, except the latencies.
+var printedFigures = map[string]string{
+	"successful requests":                  "completed",
+	"failed requests":                      "failed",
+	"benchmark duration (s)":               "duration",
+	"total input tokens":                   "total_input_tokens",
+	"total input vision tokens":            "total_input_vision_tokens",
+	"total generated tokens":               "total_output_tokens",
+	"total generated tokens (retokenized)": "total_output_tokens_retokenized",
+	"output token throughput (tok/s)":      "output_throughput",
+	"peak output token throughput (tok/s)": "max_output_tokens_per_s",
+	"peak concurrent requests":             "max_concurrent_requests",
+	"acceptance length":                    "spec_decode_acceptance_length",
+	"accept length":                        "accept_length",
+	"total cached tokens":                  "total_cached_tokens",
+}
+
+var (
+	// printedRow matches a label and its value at the end of a line, after any prefix of a logger or a quotation.
+	printedRow     = regexp.MustCompile(`([A-Za-z][\w ()/-]*):[ |]*([^\s|:]+)( set| \(.*\))?[ |]*$`)
+	printedLatency = regexp.MustCompile(`^(mean|median|max|p\d+) (ttft|tpot|itl|e2el|e2e latency) \(ms\)$`)
+	// printedArgument matches an argument of the benchmark, in its command line or in the list that it prints.
+	printedArgument = regexp.MustCompile(`(?:--|\(|, )(request.rate|max.concurrency|burstiness|num.prompts|dataset.(?:name|path)|hf.name|lora.(?:name|modules)|` +
+		`image.(?:count|content)|sonnet.prefix.len|random.(?:input.len|prefix.len|range.ratio)|(?:gsp|prefix.repetition)[\w-]+)[= ]\[?['"]?([\w./][\w./-]*)`)
+	// printedModel matches a model in a command, unless it ends in a variable, or in the benchmark's list of arguments.
+	printedModel = regexp.MustCompile(`--model[= ]['"]?((?:\S*/)?[\w.-]+)/?(?:['"\\ ]|$)|Namespace\(.*\bmodel='([^']+)'.*\brequest_rate=`)
+	// printedSwitch matches an argument without a value that is on.
+	printedSwitch = regexp.MustCompile(`(gsp.ordered|gsp.fast.prepare|fake.prefill|random.image.count)(?:=True| |$)`)
+	// printedCommand matches the command of a benchmark, and printedPace what may limit its load: a flag, a
+	// variable or an ellipsis.
+	printedCommand = regexp.MustCompile(`(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`)
+	printedPace    = regexp.MustCompile(`--(request.rate|max.conc|ramp.up|config|use.trace)|(^|(^| )[^- ]\S* )"?\$[{@A-Za-z]| \.\.\.( |$)|…`)
+	// printedServerCommand matches the command of a server, with a flag on its line or with further lines.
+	printedServerCommand = regexp.MustCompile(`((vllm|sglang) serve|trtllm-serve|sglang\.launch_server|openai\.api_server)( .*)? (--?[a-z]|\\)`)
+	// decoration matches the colours of a terminal, and Markdown's marks for bold type and code.
+	decoration    = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]|[*`]|__")
+	groupedDigits = regexp.MustCompile(`^\d{1,3}(,\d{3})+(\.\d+)?$`)
+)
+
+// printedBlock holds the values of one run by their keys.
+type printedBlock struct {
+	values map[string]any
+	fault  error
+	offset int
+	// commanded is set if the benchmark's command stands before the block, and paced if that may limit its load.
+	commanded, paced bool
+}
+
+// readPrinted returns the results among the output of a terminal.
+func readPrinted(text []byte) (all []result) {
+	if !bytes.Contains(text, []byte("Successful")) {
+		return nil
+	}
+	b := printedBlock{values: map[string]any{}}
+	endBlock := func() {
+		if b.values["completed"] != nil && b.values["total_input_tokens"] != nil {
+			all = append(all, b.result())
+			b = printedBlock{values: map[string]any{}}
+		}
+	}
+	offset := 0
+	for i, line := range strings.SplitAfter(string(text), "\n") {
+		offset += len(line)
+		line = strings.Join(strings.Fields(decoration.ReplaceAllString(line, "")), " ")
+		if printedCommand.MatchString(line) {
+			endBlock()
+			b.commanded = true
+		}
+		if b.values["completed"] == nil && printedPace.MatchString(line) {
+			b.paced = true
+		}
+		for _, m := range printedArgument.FindAllStringSubmatch(line, -1) {
+			endBlock()
+			b.values[strings.ReplaceAll(m[1], "-", "_")] = m[2]
+		}
+		inCommand := b.commanded && b.values["completed"] == nil
+		if m := printedModel.FindStringSubmatch(line); m != nil && (inCommand || m[2] != "") {
+			b.values["model_id"] = cmp.Or(m[1], m[2])
+		}
+		for _, m := range printedSwitch.FindAllStringSubmatch(line, -1) {
+			endBlock()
+			b.values[strings.ReplaceAll(m[1], "-", "_")] = "True"
+		}
+		if randomMediaFlag.MatchString(line) {
+			endBlock()
+			earlier, _ := b.values[randomMedia].(string)
+			b.values[randomMedia] = earlier + " " + line
+		}
+		m := printedRow.FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		key, isSetting := printedKey(strings.ToLower(m[1]))
+		if isSetting || key == "completed" {
+			endBlock()
+		}
+		switch {
+		case isSetting:
+			b.values[key] = m[2]
+		case key != "" && b.values[key] == nil: // SGLang's steady-state block repeats a label
+			b.setFigure(key, m[1], m[2], i+1)
+			b.offset = cmp.Or(b.offset, offset)
+		}
+	}
+	endBlock()
+
+	if len(all) > 0 {
+		all[0].server.HasUnreadCommand = printedServerCommand.Match(text)
+	}
+	return all
+}
+
+// printedKey returns the key of the label with which some words end, or "".
+func printedKey(words string) (key string, isSetting bool) {
+	for ; words != ""; _, words, _ = strings.Cut(words, " ") {
+		if m := printedLatency.FindStringSubmatch(words); m != nil {
+			return m[1] + "_" + strings.ReplaceAll(m[2], " ", "_") + "_ms", false
+		}
+		if key := cmp.Or(printedSettings[words], printedFigures[words]); key != "" {
+			return key, printedSettings[words] != ""
+		}
+	}
+	return "", false
+}
+
+func (b *printedBlock) setFigure(key, label, text string, line int) {
+	plain := strings.ReplaceAll(text, ",", ".")
+	if groupedDigits.MatchString(text) {
+		plain = strings.ReplaceAll(text, ",", "")
+	}
+	n, err := strconv.ParseFloat(plain, 64)
+	if err != nil || n < 0 {
+		b.fault = cmp.Or(b.fault, invalid.OnLine(line, usererr.Invalid(label, text, "a number of at least 0")))
+	}
+	b.values[key] = strconv.FormatFloat(n, 'f', -1, 64)
+}
+
+func (b *printedBlock) result() result {
+	v := b.values
+	// The list of arguments has the defaults of every data set.
+	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_prefix": "random", "sonnet_": "sonnet"} {
+		if name, named := v["dataset_name"].(string); named && !strings.HasPrefix(name, dataSet) {
+			maps.DeleteFunc(v, func(key string, _ any) bool { return strings.HasPrefix(key, prefix) })
+		}
+	}
+	if v["backend"] == nil && v["random_input_len"] == nil { // nothing tells what vLLM's ratio means
+		delete(v, "random_range_ratio")
+	}
+	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that
+	// all requests were sent at once.
+	atOnce := b.commanded && !b.paced || v["max_concurrent_requests"] == v["completed"]
+	if v["request_rate"] == nil && atOnce {
+		v["request_rate"] = "inf"
+	}
+	text, _ := json.Marshal(v) // it holds only texts
+	r := ofServingBenchmark(gjson.ParseBytes(text))
+	r.fault = b.fault
+	r.offset = b.offset
+	return r
+}

@@ -1,0 +1,132 @@
+package measurement
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func rebuilt(t *testing.T, fields string, o Options) *Load {
+	t.Helper()
+	loads, err := read(t, "{"+fields+"}", o)
+	expect.NoError(t, err)
+	return loads[0]
+}
+
+func TestAShortBenchmarkIsDrawnUntilItHas1000Requests(t *testing.T) {
+	for completed, draws := range map[int]int{10: 10, 250: 4, 333: 4, 1000: 1} {
+		fields := fmt.Sprintf(`"request_rate":1,"completed":%d,"total_input_tokens":%d,"total_output_tokens":%[1]d,"median_ttft_ms":9`, completed, 100*completed)
+		l := rebuilt(t, fields, Options{Spread: new(0.5)})
+		expect.Same(t, completed, len(l.Parts), draws)
+		if draws > 1 {
+			expect.Same(t, "each draw has other lengths", l.Parts[0].Trace.Report().InputTokens != l.Parts[1].Trace.Report().InputTokens, true)
+		}
+		expect.Same(t, "nothing is idle or left out", fmt.Sprint(l.Findings, l.LeftOut, l.Cached), "[] map[] NaN")
+	}
+	expect.Says(t, "a window", rebuilt(t, `"request_rate":1,`+totals, Options{Window: metrics.Window{Seconds: new(1.0)}}).Findings, "does not say when")
+	x, y := evenQuantiles(1)
+	expect.Same(t, "the second point of R2", fmt.Sprintf("%.4f %.4f", x, y), "0.2549 0.0698")
+}
+
+func TestLengthsLieEvenlyOnBothSidesOfTheirMedian(t *testing.T) {
+	for l, want := range map[lengths][]int32{
+		{mean: 100, deviation: 20 / math.Sqrt(3)}: {80, 90, 110, 120},
+		{mean: 10, deviation: 99}:                 {1, 6, 15, 19},
+		{mean: 90, median: 100}:                   {60, 80, 100, 100},
+		{mean: 100.25}:                            {100, 100, 101, 101},
+	} {
+		expect.Same(t, l, []int32{l.at(0), l.at(0.25), l.at(0.75), l.at(1)}, want)
+	}
+}
+
+func TestASummaryUsesAMeanOnlyWhereItHasNoMedian(t *testing.T) {
+	const head = `"request_rate":1,"completed":10,"total_input_tokens":5000,"total_output_tokens":1010,`
+	for fields, want := range map[string]string{
+		`"median_ttft_ms":80,"mean_ttft_ms":90,"mean_tpot_ms":21`:       "{80 21 NaN} median mean median false",
+		`"mean_ttft_ms":90,"median_tpot_ms":20,"mean_tpot_ms":21`:       "{90 20 NaN} mean median median false",
+		`"mean_ttft_ms":90,"mean_tpot_ms":21,"mean_e2el_ms":3090`:       "{90 21 3090} mean mean mean false",
+		`"median_ttft_ms":900,"median_e2el_ms":1000`:                    "{900 1 1000} median median median true",
+		`"median_ttft_ms":990,"median_e2el_ms":1000`:                    "{NaN NaN 1000} median median median false",
+		`"median_ttft_ms":980,"median_e2el_ms":1000`:                    "{980 NaN 1000} median median median false",
+		`"median_ttft_ms":990,"median_e2el_ms":1000,"median_tpot_ms":1`: "{990 1 1000} median median median false",
+	} {
+		l := rebuilt(t, head+fields, Options{})
+		expect.Same(t, fields, fmt.Sprintln(l.Medians, l.StatisticOf("TTFT"), l.StatisticOf("TPOT"), l.Statistic(), l.DerivedTPOT), want+"\n")
+	}
+	l := &Load{means: []string{"TPOT"}}
+	expect.Same(t, "simulated times", l.Summarize([]Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}), Times{2, 4, 2})
+	expect.Same(t, "as printed", rebuilt(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
+}
+
+func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
+	for i, c := range []struct {
+		fields string
+		stated Images
+		want   string // the prompt's tokens, the images and their tokens
+	}{
+		{`"total_input_vision_tokens":3000,"image_count":2`, Images{}, "500 2 300 []"},
+		{`"total_input_vision_tokens":3000,"image_count":2,"dataset_name":"image"`, Images{Count: 3, Tokens: 9}, "500 3 300 []"},
+		{`"total_input_vision_tokens":3000,"image_count":2,"dataset_name":"mmmu"`, Images{}, "500 0 300 []"},
+		{`"image_count":2`, Images{Tokens: 499}, "500 1 499 []"},
+		{`"image_count":2`, Images{Count: 4, Tokens: 500}, "1000 4 500 []"},
+		{`"dataset_name":"random-mm"`, Images{}, "500 0 0 *count as text"},
+	} {
+		l := rebuilt(t, `"request_rate":1,`+totals+","+c.fields, Options{Images: c.stated})
+		all, err := tasks.All(l.Parts[0].Trace)
+		expect.NoError(t, err)
+		n := all[0].Nodes[0]
+		d := cmp.Or(n.Details, &trace.Details{})
+		expect.Says(t, i, fmt.Sprint(n.InputTokens, d.Images, d.ImageTokens, l.Findings), c.want)
+		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
+	}
+	r := result{requests: []request{{input: 5}}}
+	expect.Says(t, "no size", r.takeImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
+	expect.NoError(t, r.takeImages(Images{Tokens: 100}, new(Load)))
+	expect.Same(t, "listed requests", r.requests[0].input, 105)
+}
+
+func TestALongLogOfLongPromptsHasASmallerBudget(t *testing.T) {
+	// Prompts of 25,000 tokens allow for 3,999 calls: three segments of 999, with six calls before and one after each.
+	log := &tasks.Derived{Head: trace.Header{Depth: trace.Blocks}, Counts: trace.Report{Calls: 8000, InputTokens: 8000 * 25_000}}
+	counts := map[role]int{}
+	for _, r := range everySecond(8000).choose(log) {
+		counts[r]++
+	}
+	expect.Same(t, "compared, and only load", []int{counts[compared], counts[loadOnly]}, []int{3 * 999, 3 * 7})
+
+	// If requests outlast the log, three budgets of calls surround the one segment: three quarters before it.
+	o := everySecond(100_000)
+	o.durationsMs = append(slices.Repeat([]float32{1}, 9), 1e9)
+	roles := o.choose(trace.Of(trace.Header{Depth: trace.Lengths}))
+	first := slices.Index(roles, compared)
+	expect.Same(t, "the segment", []int{first, first - slices.Index(roles, loadOnly), slices.Index(roles[first:], unused)}, []int{49_500, 36_000, 13_000})
+}
+
+func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
+	load := func(output, longest int, o Options) *Load {
+		return rebuilt(t, fmt.Sprintf(`"completed":100,"max_concurrency":8,"total_input_tokens":10000,"total_output_tokens":%d,
+			"mean_ttft_ms":10,"p99_ttft_ms":10,"mean_tpot_ms":10,"p99_tpot_ms":10,"p99_e2el_ms":%d`, 100*output, 10*longest), o)
+	}
+	uneven := load(100, 135, Options{})
+	for name, c := range map[string]struct {
+		loads  []*Load
+		varies bool
+	}{
+		"a sweep":         {loads: []*Load{load(100, 100, Options{}), uneven}, varies: true},
+		"other lengths":   {loads: []*Load{load(110, 110, Options{}), uneven}},
+		"mostly equal":    {loads: []*Load{load(100, 100, Options{}), load(100, 100, Options{}), uneven}},
+		"a stated spread": {loads: []*Load{load(100, 100, Options{Spread: new(0.0)}), uneven}},
+	} {
+		expect.NoError(t, ShareSpread(c.loads))
+		calls, err := tasks.All(c.loads[0].Parts[0].Trace)
+		expect.NoError(t, err)
+		expect.Same(t, name, calls[0].Nodes[0].OutputTokens != calls[1].Nodes[0].OutputTokens, c.varies)
+	}
+}

@@ -1,0 +1,104 @@
+package measurement
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+)
+
+const (
+	evalScopeNew = `{"Test Duration (s)":5.05,"Concurrency":4,"Request Rate (req/s)":-1,"Total Requests":12,"Success Requests":10,` +
+		`"Avg Latency (s)":2.08,"Avg TTFT (ms)":80,"Avg TPOT (ms)":21,"Avg Input Tokens":500,"Avg Output Tokens":101}`
+	evalScopeOld = `{"Time taken for tests (s)":5.05,"Number of concurrency":4,"Request rate (req/s)":2,"Total requests":10,"Succeed requests":10,` +
+		`"Average latency (s)":2.08,"Average time to first token (s)":0.08,"Average time per output token (s)":0.0051,` +
+		`"Average input tokens per request":500,"Average output tokens per request":101}`
+)
+
+func TestAResultWithoutTextIsRefused(t *testing.T) {
+	serving := func(ttft int, more string) string {
+		return fmt.Sprintf(`{"request_rate":2,"completed":10,"total_input_tokens":5000,"total_output_tokens":1000,"median_tpot_ms":20,"median_ttft_ms":%d%s}`, ttft, more)
+	}
+	const lists = `{"request_rate":2,"input_lens":[9,9,9],"output_lens":[3,3,3],"itls":[[],[],[0.02,0.02]],`
+	const record = `{"metadata":{"request_start_ns":1700000000000000000,"request_end_ns":1700000001000000000,"x_request_id":"a","benchmark_phase":"profiling"},` +
+		`"metrics":{"request_latency":{"value":1000,"unit":"ms"},"input_sequence_length":{"value":9},"output_sequence_length":{"value":0}}}`
+	for text, refused := range map[string]bool{
+		serving(0, `,"total_output_tokens_retokenized":0`):   true,
+		serving(80, `,"total_output_tokens_retokenized":99`): true,
+		serving(0, `,"total_output_tokens_retokenized":400`): true,
+		serving(0, ""):                                                                true,
+		serving(80, "") + "\n" + serving(0, ""):                                       true,
+		serving(80, `,"total_output_tokens_retokenized":400`):                         false,
+		serving(0, `,"total_output_tokens_retokenized":990`):                          false,
+		strings.Replace(serving(80, ""), ":1000", ":0", 1):                            true,
+		printedByVLLM + "Total generated tokens (retokenized): 0\n":                   true,
+		printedByVLLM + "Total generated tokens (retokenized): 1003\n":                false,
+		strings.Replace(printedByVLLM, "1010", "0", 1):                                true,
+		lists + `"ttfts":[0,0,0.08],"generated_texts":["","","a"]}`:                   true,
+		lists + `"ttfts":[0,0.08,0.08],"generated_texts":["","a","a"]}`:               false,
+		lists + `"ttfts":[0,0,0],"generated_texts":["","",""],"start_times":[1,2,3]}`: true,
+		`{"benchmarks":[{` + strings.Replace(guideLLM, "101", "0", 1) + `}]}`:         true,
+		`{` + strings.Replace(aiperfRun, "101", "0", 1) + `}`:                         true,
+		strings.Replace(evalScopeNew, "101", "0", 1):                                  true,
+		record: true,
+	} {
+		got := told(read(t, text, Options{}))
+		if strings.Contains(got, "received little or no text") != refused {
+			t.Errorf("%s\ngot %s", text, got)
+		}
+	}
+}
+
+func TestOnlyRequestsThatWereSentCanHaveFailed(t *testing.T) {
+	for arguments, want := range map[string]int{
+		"dataset_name='random', num_prompts=12": 2,
+		"dataset_name='custom', num_prompts=12": 0,
+		"dataset_name='generated-shared-prefix', num_prompts=1000, gsp_num_groups=2, gsp_prompts_per_group=5": 0,
+		"dataset_name='generated-shared-prefix', num_prompts=1000, gsp_num_groups=3, gsp_prompts_per_group=5": 5,
+		"dataset_name='prefix_repetition', num_prompts=12)\nFailed requests: 0\n(":                            0,
+	} {
+		if got := readResults([]byte("Namespace(" + arguments + ")\n" + printedByVLLM))[0].failed; got != want {
+			t.Errorf("%s: %d failed, want %d", arguments, got, want)
+		}
+	}
+}
+
+func TestAMissingTPOTFollowsFromTheOtherFigures(t *testing.T) {
+	const head = `{"max_concurrency":2,"completed":10,"total_input_tokens":5000,"total_output_tokens":1010,`
+	for figures, want := range map[string]float64{
+		`"median_ttft_ms":900,"median_e2el_ms":2900`:                                         20,
+		`"mean_ttft_ms":900,"mean_e2el_ms":3900`:                                             30,
+		`"median_ttft_ms":900,"median_e2el_ms":2900,"mean_ttft_ms":1000,"mean_e2el_ms":3500`: 25,
+		`"median_ttft_ms":900,"median_e2el_ms":2900,"median_tpot_ms":18`:                     18,
+		`"median_ttft_ms":2899,"median_e2el_ms":2900`:                                        math.NaN(), // not streamed
+	} {
+		loads, err := read(t, head+figures+"}", Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := loads[0].Medians.TPOTMs; fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s: a TPOT of %v, want %v", figures, got, want)
+		}
+	}
+}
+
+func TestAnOverloadNeedsABacklogAndAWait(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		pace           Pace
+		served, ttftMs float64
+		want           bool
+	}{
+		{"both", Pace{Rate: 9}, 5.5, 15_000, true},
+		{"long answers stretch the run", Pace{Rate: 9}, 5.5, 900, false},
+		{"a slow gateway", Pace{Rate: 9}, 8.5, 15_000, false},
+		{"clients that wait", Pace{Rate: 9, Concurrency: 50}, 5.5, 15_000, false},
+		{"all at once", Pace{Rate: math.Inf(1)}, 5.5, 15_000, false},
+	} {
+		f := Figures{Completed: 400, OutputTokens: 100, OutputRate: 100 * c.served}
+		f.TTFT.Median = c.ttftMs
+		if got := f.Overload(c.pace, 200); (got != nil) != c.want || c.want && *got != (Overload{9, 5.5}) {
+			t.Errorf("%s: %+v", c.name, got)
+		}
+	}
+}

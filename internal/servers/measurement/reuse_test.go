@@ -1,0 +1,76 @@
+package measurement
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
+	const aiperfLoad, guideLLMLoad = `"phases":[{"concurrency":2}]`, `"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `}]`
+	for _, c := range []struct {
+		fields string
+		reuse  reuse
+		drafts Drafts
+	}{
+		{totals + `,"accept_length":null,"cache_report":{"total_prompt_tokens":5000,"total_cached_tokens":0}`, reuse{}, Drafts{}},
+		{totals + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, reuse{cached: 0.5, prefixes: 4, prefixTokens: 400}, Drafts{}},
+		{totals + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, reuse{}, Drafts{Used: true}},
+		{totals + `,"dataset_name":"mooncake","accept_length":2.5`, reuse{dataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
+		{totals + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, reuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
+		{totals + `,"mean_tpot_ms":20,"mean_itl_ms":50`, reuse{}, Drafts{ChunkTokens: 2.5}},
+		{aiperfRun + `,"usage_prompt_cache_read_tokens":{"avg":125},"input_config":{` + aiperfLoad + `}`, reuse{cached: 0.25}, Drafts{}},
+		{aiperfRun + `,"input_config":{"datasets":[{"prefix_prompts":{"pool_size":3,"length":200},"turns":{"mean":4}}]}`, reuse{prefixes: 3, prefixTokens: 200, dataSet: conversations}, Drafts{}},
+		{aiperfRun + `,"input_config":{"input":{"prompt":{"prefix_prompt":{"pool_size":0,"length":200}}}}`, reuse{}, Drafts{}},
+		{guideLLMLoad + `,"args":{"data":["prompt_tokens=100,prefix_tokens=400,prefix_count=2"]}`, reuse{prefixes: 2, prefixTokens: 400}, Drafts{}},
+		{guideLLMLoad + `,"args":{"data":["{\"prefix_tokens\": 400, \"turns\": 1}"]}`, reuse{prefixTokens: 400}, Drafts{}},
+	} {
+		if r := readResults([]byte("{" + c.fields + "}"))[0]; !reflect.DeepEqual(r.reuse, c.reuse) || r.drafts != c.drafts {
+			t.Errorf("%s: %+v, %+v", c.fields, r.reuse, r.drafts)
+		}
+	}
+}
+
+func TestSharingOfUnknownExtentIsAskedFor(t *testing.T) {
+	text := `{"max_concurrency":2,"dataset_name":"agentic-trace",` + totals + `}`
+	if _, err := read(t, text, Options{}); err == nil || !strings.Contains(err.Error(), "--shared-prefix") {
+		t.Error(err)
+	}
+	if loads, err := read(t, text, Options{SharedPrefix: 100}); err != nil || !loads[0].Shares {
+		t.Error(err)
+	}
+}
+
+func TestTimesAreUsedAsFarAsTheirClockAllows(t *testing.T) {
+	for _, c := range []struct {
+		stepMs, ttftMs, e2eMs int
+		want                  string
+	}{
+		{1, 120, 2000, "TTFT TPOT E2E"}, {10, 120, 2000, "TTFT TPOT E2E"}, {100, 120, 4000, "TPOT E2E"}, {100, 30, 1500, "refused"},
+		{1000, 500, 30000, "E2E"}, {1000, 500, 4000, "refused"}, {1000, 100, 580, "refused"}, {1000, 9000, 30000, "TTFT TPOT E2E"},
+	} {
+		text := "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n"
+		for i := range 40 {
+			cut := func(ms int) int { return ms * (50 + 3*i + i*i%7) / 95 / c.stepMs * c.stepMs }
+			text += fmt.Sprintf("%d,500,101,%d,%d\n", 700*i, cut(c.ttftMs), cut(c.e2eMs))
+		}
+		loads, err := read(t, text, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		m := loads[0].Medians
+		for i, ms := range []float64{m.TTFTMs, m.TPOTMs, m.E2EMs} {
+			if ms > 0 {
+				got = append(got, []string{"TTFT", "TPOT", "E2E"}[i])
+			}
+		}
+		if loads[0].Doubt.Impossible {
+			got = []string{"refused"}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}

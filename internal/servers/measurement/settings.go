@@ -1,0 +1,57 @@
+package measurement
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// settingsBeside reads the JSON or YAML file in which a tool keeps the settings of a result. It may be missing.
+func settingsBeside(result, name string) (gjson.Result, error) {
+	text, err := textfile.ReadFile(filepath.Join(filepath.Dir(result), name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return gjson.Result{}, nil
+	}
+	if err == nil && strings.HasSuffix(name, ".yaml") {
+		text, err = yaml.YAMLToJSON(text)
+	}
+	text = textfile.JSON(text)
+	settings := gjson.ParseBytes(text)
+	isWhole := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
+	if err != nil || !isWhole { // The parser's message would quote the file, which may hold an API key.
+		return settings, usererr.New("the %s beside it cannot be read as a JSON object", name).
+			Remedy("Restore that file as the benchmark wrote it.")
+	}
+	return settings, nil
+}
+
+// optionsOn returns those of the options that are on, in JSON or as Python prints them.
+func optionsOn(v gjson.Result, options ...string) []string {
+	return slices.DeleteFunc(options, func(option string) bool {
+		return slices.Contains([]string{"", "0", "[]", "false", "False", "None"}, v.Get(option).String())
+	})
+}
+
+// otherMedia returns those of "video" and "audio" for which a summary has a figure above 0.
+func otherMedia(v gjson.Result, figure string) []string {
+	return slices.DeleteFunc([]string{"video", "audio"}, func(medium string) bool { return number(v, medium+"."+figure) == 0 })
+}
+
+// nameUnrebuilt names the settings of a benchmark that its simulated requests do not follow. shared is what they share.
+func (l *Load) nameUnrebuilt(r *result, shared reuse) {
+	if len(shared.unknown) > 0 && shared.cached == 0 {
+		l.Findings.Add("reuse_differs", "%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",
+			l.Name, strings.Join(shared.unknown, ", "))
+	}
+	if len(r.unmodelled) > 0 {
+		l.Findings.Add("description_in_doubt", "%s was measured with %s, which the simulated requests lack: measure without that.", l.Name, strings.Join(r.unmodelled, ", "))
+	}
+}

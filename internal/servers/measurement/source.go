@@ -1,0 +1,337 @@
+package measurement
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Source is one measurement: a log, or one run of a benchmark.
+type Source struct {
+	// Name is its path, followed by its number if the file holds several runs.
+	Name string
+	// Trace holds its requests. It is nil for a result that lacks their starts, or lists only a sample.
+	Trace trace.Trace
+
+	summary result // zero for a log
+	digest  string // identifies a source without a Trace
+}
+
+// Reader finds the measurements in files and folders. It must be closed after their last use.
+type Reader struct {
+	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
+	Open func(path string, asLog bool) (trace.Trace, error)
+	// Stages makes each run in a file a source of its own, even if all form one trace.
+	Stages bool
+
+	dirs []string
+}
+
+// TempDir returns a new folder that lasts until the reader is closed.
+func (r *Reader) TempDir() (string, error) {
+	dir, err := os.MkdirTemp("", "reprise-log-")
+	r.dirs = append(r.dirs, dir)
+	return dir, err
+}
+
+// Close removes the temporary folders.
+func (r *Reader) Close() {
+	for _, dir := range r.dirs {
+		_ = os.RemoveAll(dir) // the system clears what is left
+	}
+}
+
+// keep copies a stream to a temporary file, and returns its path.
+func (r *Reader) keep(name string, from io.Reader) (string, error) {
+	dir, err := r.TempDir()
+	if err != nil {
+		return "", err
+	}
+	file, err := os.Create(filepath.Join(dir, filepath.Base(name)))
+	if err != nil {
+		return "", err
+	}
+	_, err = io.Copy(file, from)
+	return file.Name(), cmp.Or(err, file.Close())
+}
+
+// aiperfRequests is the file with the requests in a folder that AIPerf wrote.
+const aiperfRequests = "profile_export.jsonl"
+
+// ResultsIn lists the files of benchmark results in a folder and up to three levels below. It leaves out those that
+// repeat others: AIPerf's exports beside its requests, the summary.json of vllm bench sweep, and inference-perf's
+// reports beside those of its stages.
+func ResultsIn(dir string) []string { return resultsIn(dir, 3) }
+
+var resultName = regexp.MustCompile(`(?i)\.(jsonl?|txt|log|out)(\.gz|\.zst)?$`)
+
+func resultsIn(dir string, depth int) (files []string) {
+	entries, _ := os.ReadDir(dir) // it may be a file
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
+	}
+	if has(aiperfRequests) {
+		return []string{filepath.Join(dir, aiperfRequests)}
+	}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		report := inferencePerfReport.FindStringSubmatch(e.Name())
+		switch {
+		case report != nil && report[3] == "" && has(report[1]+"stage_0_lifecycle_metrics.json"):
+		case e.Name()[0] == '.', e.Name() == "summary.json" && has("run=0.json"):
+		case e.IsDir() && depth > 0:
+			files = append(files, resultsIn(path, depth-1)...)
+		case resultName.MatchString(e.Name()):
+			if text, _ := textfile.ReadFile(path); readResults(text) != nil {
+				files = append(files, path)
+			}
+		}
+	}
+	return files
+}
+
+// Sources returns the measurements of a file, of a folder, or of standard input if path is "-". A folder without
+// results is one log in parts.
+func (r *Reader) Sources(path string) (all []*Source, err error) {
+	name := path
+	if path == "-" {
+		name = "standard input"
+	}
+	info, statErr := os.Stat(path)
+	isPipe := statErr == nil && !info.Mode().IsRegular() && !info.IsDir()
+	if path == "-" || isPipe {
+		pipe, err := input.Stream(path)
+		if err != nil {
+			return nil, err
+		}
+		defer pipe.Close()
+		return r.ofStream(name, pipe)
+	}
+	files := ResultsIn(path)
+	if files == nil {
+		return r.ofFile(path, path)
+	}
+	for _, file := range files {
+		more, err := r.ofFile(file, file)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, more...)
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(s *Source) bool { return slices.ContainsFunc(all, s.isPrintOf) }), nil
+}
+
+// isPrintOf reports whether s is the printed form of a run that was also saved.
+func (s *Source) isPrintOf(saved *Source) bool {
+	const lastDigit = 0.01
+	a := &s.summary
+	b := &saved.summary
+	apart := max(math.Abs(a.medians.TTFTMs-b.medians.TTFTMs), math.Abs(a.outputRate-b.outputRate))
+	return a.text == "" && b.text != "" && a.completed == b.completed && apart < lastDigit
+}
+
+func (r *Reader) ofStream(name string, from io.Reader) ([]*Source, error) {
+	path, err := r.keep(name, from)
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.ofFile(name, path)
+	if err != nil {
+		return nil, usererr.Of(err).Edited(strings.NewReplacer(path, name).Replace)
+	}
+	return all, nil
+}
+
+func (r *Reader) ofFile(name, path string) ([]*Source, error) {
+	if err := enginelog.CheckSize(path); err != nil {
+		return nil, err
+	}
+	if enginelog.KindOf(path) == enginelog.WithResult {
+		return r.ofServerAndClient(name, path)
+	}
+	t, unreadable := r.Open(path, false)
+	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
+		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
+			t = log
+		}
+	}
+	if unreadable == nil && IsBenchmark(t) && t.Report().Calls > 0 && t.Report().OutputTokens == 0 {
+		return nil, fmt.Errorf("%s: %w", name, errNoText)
+	}
+	if unreadable == nil && t.Header().Format == "aiperf-profile" {
+		return []*Source{{Name: name, Trace: t, summary: aiperfSummary(path)}}, nil
+	}
+	var text []byte
+	if unreadable != nil || slices.Contains(resultFormats, t.Header().Format) {
+		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
+	}
+	results := readResults(text)
+	if results == nil {
+		return []*Source{{Name: name, Trace: t}}, cmp.Or(unread(name, text), unreadable)
+	}
+	if err := checkText(name, results); err != nil {
+		return nil, err
+	}
+	for i := range results {
+		if one := &results[i]; one.readSettings != nil {
+			one.fault = cmp.Or(one.fault, one.readSettings(one, path))
+		}
+	}
+	_, hasBadRows := errors.AsType[*trace.Refusal](unreadable)
+	if hasBadRows && !slices.ContainsFunc(results, func(r result) bool { return r.requests == nil }) {
+		return nil, unreadable
+	}
+	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
+	if timed && (len(results) == 1 || !r.Stages) {
+		if len(results) > 1 {
+			results[0].pace = Pace{}
+		}
+		return []*Source{{Name: name, Trace: t, summary: results[0]}}, nil
+	}
+	return r.ofResults(name, text, results, timed)
+}
+
+// ofServerAndClient reads the results within an engine's log. Each was measured on the server that started last
+// before it, or else on that of the whole file. Of servers that differ and ran side by side, none is taken.
+func (r *Reader) ofServerAndClient(name, path string) ([]*Source, error) {
+	text, err := textfile.ReadFile(path)
+	results := readPrinted(text)
+	if results == nil {
+		return nil, cmp.Or(err, unread(name, text))
+	}
+	var server serverinfo.Report
+	readStart := func(part []byte) {
+		log, err := enginelog.Read(name, bytes.NewReader(part), nil)
+		switch {
+		case err != nil || log.Others > 0:
+			server = serverinfo.Report{}
+		case log.Model() != "":
+			server = *serverinfo.OfLog(log)
+		}
+	}
+	readStart(text)
+	from := 0
+	for i := range results {
+		one := &results[i]
+		readStart(text[from:one.offset])
+		from = one.offset
+		if !server.IsEmpty() {
+			one.server = server
+		}
+	}
+	all, err := r.ofResults(name, text, results, false)
+	return all, cmp.Or(checkText(name, results), err)
+}
+
+// checkText refuses a run whose answers were empty.
+func checkText(name string, results []result) error {
+	if i := slices.IndexFunc(results, func(r result) bool { return r.textless }); i >= 0 {
+		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
+	}
+	return nil
+}
+
+var errNoText = usererr.New("the successful requests received little or no text, so their times say nothing of the server's speed").
+	Remedy("Look for errors in the server's log, check that the prompts fit its context, and measure again.")
+
+const giveCompletedRequests = "Give a measurement in which some requests completed."
+
+// runName names run i of a file.
+func runName(file string, i, runs int) string {
+	if runs == 1 {
+		return file
+	}
+	return file + " #" + strconv.Itoa(i+1)
+}
+
+// ofResults returns a source for each run of a file. timed says that they list their requests with starts.
+func (r *Reader) ofResults(name string, text []byte, results []result, timed bool) (all []*Source, err error) {
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
+	for i, one := range results {
+		s := &Source{Name: runName(name, i, len(results)), summary: one, digest: digest}
+		err := one.fault
+		if timed {
+			s.Trace, err = r.openText(s.Name, one.text)
+		}
+		allFailed := timed && one.completed == 0 && one.failed+one.unfinished > 0 // its summary stands for it
+		if err != nil && !allFailed {
+			return nil, invalid.InFile(s.Name, err)
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+func (r *Reader) openText(name, text string) (trace.Trace, error) {
+	path, err := r.keep(name, strings.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	return r.Open(path, false)
+}
+
+// report returns what a result or a recording says of its servers.
+func (s *Source) report() serverinfo.Report {
+	r := s.summary.server
+	if s.Trace != nil && s.Trace.Header().Server != nil {
+		r.Server = *s.Trace.Header().Server
+	}
+	r.Name = s.Name
+	return r
+}
+
+// pace returns the load that the source states, or else the concurrency that its starts show.
+func (s *Source) pace() Pace {
+	p := s.summary.pace
+	if p.Rate == 0 && p.Concurrency == 0 && s.Trace != nil {
+		p.Concurrency = s.Trace.Report().Concurrency
+	}
+	return p
+}
+
+func (s *Source) load(o Options) (*Load, error) {
+	if s.Trace == nil {
+		derived := s.summary.deriveTPOT()
+		if r := &s.summary; o.Rerun { // with the printed digits, a block and its JSON get one answer
+			for _, v := range []*float64{&r.medians.TTFTMs, &r.medians.TPOTMs, &r.medians.E2EMs, &r.outputRate} {
+				*v = math.Round(*v*100) / 100
+			}
+		}
+		l, err := s.summary.rebuild(s.Name, o)
+		if err == nil {
+			l.Digest = s.digest
+			l.DerivedTPOT = derived
+			l.Figures = s.Figures()
+		}
+		return l, err
+	}
+	l, err := ofTrace(s.Name, s.Trace, s.summary, o)
+	if err != nil {
+		return nil, err
+	}
+	l.Pace = s.pace()
+	l.Figures = l.figures()
+	if r := s.Trace.Report(); o.Rerun && r.Concurrency > 0 && r.Independent && len(l.Parts) == 1 {
+		l.Pace.Concurrency = r.Concurrency
+		l.Parts[0].Arrival = l.Pace.arrival()
+	}
+	return l, nil
+}

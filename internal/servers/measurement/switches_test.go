@@ -1,0 +1,22 @@
+package measurement
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func TestALogOfUpTo16000CallsIsSimulatedWhole(t *testing.T) {
+	for calls, want := range map[int]bool{16_000: true, 16_001: false} {
+		roles := everySecond(calls).choose(trace.Of(trace.Header{Depth: trace.Lengths}))
+		expect.Equal(t, calls, !slices.Contains(roles, unused), want)
+	}
+}
+
+func TestALogAndItsSimulationDisagreeFromTenMisses(t *testing.T) {
+	for misses, want := range map[int]bool{9: false, 10: true} {
+		expect.Equal(t, misses, (&tally{requests: 100, measured: misses}).differs(), want)
+	}
+}

@@ -1,0 +1,55 @@
+package frommeans
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func loopOf(t *testing.T, d *Draws, seed uint64, hasUsers bool, change func(*Traffic)) trace.Trace {
+	t.Helper()
+	traffic := Traffic{Input: 300, Output: 20, Cached: 0.5, Spread: 1, PauseS: 30, Draws: d}
+	if change != nil {
+		change(&traffic)
+	}
+	calls, err := traffic.loop(1000, seed, hasUsers)
+	expect.NoError(t, err)
+	return calls
+}
+
+func TestRunsShareALoopOnlyIfItsTrafficIsTheSame(t *testing.T) {
+	d := &Draws{}
+	for name, c := range map[string]struct {
+		seed             uint64
+		hasUsers, shares bool
+		change           func(*Traffic)
+	}{
+		"on a slower fleet": {shares: true, change: func(t *Traffic) { t.TurnS = 9 }},
+		"another seed":      {seed: 1},
+		"users":             {hasUsers: true},
+		"a shorter context": {change: func(t *Traffic) { t.Context = 2000 }},
+		"a system prompt":   {change: func(t *Traffic) { t.SystemPrompt = 32 }},
+	} {
+		first := loopOf(t, d, 0, false, nil)
+		expect.Same(t, name, loopOf(t, d, c.seed, c.hasUsers, c.change) == first, c.shares)
+	}
+}
+
+func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
+	d := &Draws{MostBytes: 2.5 * transform.KeptRoundsBytes}
+	first := loopOf(t, d, 1, false, nil)
+	second := loopOf(t, d, 2, false, nil)
+	loopOf(t, d, 1, false, nil)
+	loopOf(t, d, 3, false, nil)
+	expect.Same(t, "they fit", d.Bytes() <= d.MostBytes, true)
+	expect.Same(t, "the first is kept", loopOf(t, d, 1, false, nil) == first, true)
+	expect.Same(t, "the second is kept", loopOf(t, d, 2, false, nil) == second, false)
+
+	d = &Draws{}
+	for seed := range uint64(10) {
+		loopOf(t, d, seed, false, nil)
+	}
+	expect.Same(t, "without a limit on memory", len(d.kept), mostKept)
+}

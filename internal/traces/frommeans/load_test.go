@@ -1,0 +1,203 @@
+package frommeans
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/copylaw"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+func TestADrawHas3000CallsAnd300Conversations(t *testing.T) {
+	long := Traffic{Input: 1024, Cached: 15.0 / 16}
+	expect.Same(t, "calls", []int{chats().enough(1), chats().enough(3000.5), long.enough(1)}, []int{3000, 3001, 300 * 16})
+}
+
+func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
+	for population, want := range map[bool]string{false: "3200 0 0", true: "3200 1 1"} {
+		a := loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, new(400) })
+		if population {
+			a.Users = new(400)
+		}
+		a.Scale = new(2.0)
+		made, err := chats().Load(a, &metrics.Window{}, 1, true)
+		expect.NoError(t, err)
+		all, err := tasks.All(made)
+		expect.NoError(t, err)
+		pauses, rests := 0, 0
+		for _, task := range all {
+			last := task.Nodes[len(task.Nodes)-1]
+			if last.Kind == trace.Think && int(last.After[0].From) == len(task.Nodes)-2 {
+				rests = 1
+			}
+			if len(task.Nodes) > 1 && task.Nodes[1].After[0].DelayMs > 0 {
+				pauses = 1
+			}
+		}
+		expect.Same(t, "calls, and whether there are pauses within and after", fmt.Sprint(made.Report().Calls, pauses, rests), want)
+	}
+}
+
+func TestARateIsRefusedBeyondFiveMillionCallsOrTheLongestTrace(t *testing.T) {
+	single := Traffic{Input: 100, Output: 1}
+	for rate, want := range map[float64]string{20_000: "7,200,000 requests (20000 a second for 360 s)", 1e-9: "the run would last"} {
+		_, err := single.Load(loadOf(func(a *workload.Settings) { a.Rate = &rate }), &metrics.Window{}, 1, true)
+		expect.Says(t, rate, err, want)
+	}
+}
+
+func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
+	window := func() *metrics.Window {
+		return &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(10.0)}, Seconds: new(40.0)}
+	}
+	calls := map[bool]int{}
+	for _, whole := range []bool{true, false} {
+		made, err := chats().Load(loadOf(steady), window(), 1, whole)
+		expect.NoError(t, err)
+		calls[whole] = made.Report().Calls
+		all, err := tasks.All(made)
+		expect.NoError(t, err)
+		expect.Same(t, "the last release", made.Report().LastMs, all[len(all)-1].ReleaseMs)
+	}
+	expect.Same(t, "2 a second for 50 s, and fewer if the end cuts them", fmt.Sprint(calls[true], calls[false] < 100), "100 true")
+
+	a := loadOf(func(a *workload.Settings) { slots(a); steady(a) })
+	made, err := chats().Load(a, window(), 1, true)
+	expect.NoError(t, err)
+	expect.Near(t, "conversations a second", *a.Rate, float64(made.Report().Tasks)/50)
+	expect.Same(t, "untimed under a cap", made.Report().Untimed, 0)
+}
+
+func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
+	s := &sample{calls: []call{{kept: -1}, {}, {kept: -1}, {}, {kept: -1}, {kept: -1}, {kept: -1}, {kept: -1}, {kept: -1}, {}}, tasks: 7}
+	s.cut(8)
+	ms, err := s.starts(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
+	expect.NoError(t, err)
+	expect.Same(t, "four calls in each", ms, []float64{0, 5000, 10_000, 12_500, 15_000, 17_500})
+}
+
+func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
+	long := Traffic{Input: 10_000, Output: 1160, Cached: 0.5, PauseS: 7} // a call takes 1 + 29 s
+	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steady)), long.conversationS(loadOf(slots))), "74 60")
+	long.Cached = 0
+	expect.Same(t, "single calls", long.conversationS(loadOf(steady)), 30)
+	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steady), 2), 20)
+
+	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
+	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
+		expect.Same(t, requests, long.WarmUpWithin(a, metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
+	}
+	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, metrics.Window{}, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(slots), metrics.Window{}, workload.Limits{Requests: new(1)}) == nil, true)
+}
+
+func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
+	a := loadOf(slots)
+	expect.Same(t, "no profile", chats().RampMs(a, &metrics.Window{}), 0)
+	a.Profile = &workload.Profile{DurationS: new(100.0)}
+	expect.Same(t, "tasks", chats().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
+	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "needs arrival.rate")
+}
+
+func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
+	for _, c := range []struct {
+		traffic Traffic
+		load    func(*workload.Settings)
+		want    metrics.Assumed
+	}{
+		{Traffic{Input: 100, PauseS: 9}, steady, metrics.Assumed{Input: 100, EqualLengths: true}},
+		{Traffic{Input: 100, PauseS: 9, Spread: 2}, users, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
+		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, slots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together"}},
+		{Traffic{Input: 100, staggered: true}, slots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
+	} {
+		s := &metrics.Summary{Load: &metrics.Load{}}
+		c.traffic.prompts = [2]int{1, 2}
+		c.traffic.Describe(loadOf(c.load), s)
+		expect.Same(t, c.traffic, *s.Load.Assumed, c.want)
+	}
+	for smoothness, want := range map[float64]bool{0.9: true, 1: false} {
+		expect.Same(t, smoothness, hasBursts(&arrival.ProcessSettings{Smoothness: &smoothness}), want)
+	}
+}
+
+func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesItsTTFT(t *testing.T) {
+	for name, change := range map[string]func(*metrics.Summary){
+		"saturated":       func(s *metrics.Summary) { s.Saturation.State = new(true) },
+		"no TTFT bound":   func(s *metrics.Summary) { s.Goodput.SLA.TTFTMs = nil },
+		"the target held": func(s *metrics.Summary) { s.Goodput.SLA.Attain = new(0.9) },
+	} {
+		s := &metrics.Summary{Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}
+		s.Latencies.TTFT = metrics.Distribution{Median: 1, P99: 200}
+		change(s)
+		expect.Same(t, name, missesByItsTail(s), false)
+	}
+}
+
+func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
+	for _, l := range []metrics.Load{{Rate: new(1.0), Level: 0.5, Reached: true}, {Rate: new(1.0)}, {Level: 0.5}, {Level: 0.5, Concurrency: new(1)}} {
+		s := &metrics.Summary{Load: &l}
+		ExplainShortfall(s)
+		expect.Same(t, l, len(s.Findings), 0)
+	}
+	s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Queue: &metrics.Queue{}, Findings: metrics.Findings{{Code: "rejected"}}}
+	s.Latencies.TTFT.Mean = math.MaxFloat32
+	ExplainShortfall(s)
+	expect.Same(t, "other findings stay", s.Findings.Codes(), []string{"rejected", "overload"})
+}
+
+func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
+	for slots, want := range map[int]float64{1: 1500 * 2, 2: 3000 * 11 / 2} { // a call is assumed to take 11 s, and takes 2 s
+		traffic := chats()
+		traffic.Input, traffic.Output = 10_000, 400
+		traffic.TurnS = 2
+		var w metrics.Window
+		_, err := traffic.Load(loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, &slots }), &w, 1, true)
+		expect.NoError(t, err)
+		expect.Near(t, "window", *w.Seconds, want)
+	}
+}
+
+func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
+	classifier := Traffic{Input: 1000, Output: 1, PauseS: 30, MayRunBriefly: true} // a call takes 0.125 s
+	for name, c := range map[string]struct {
+		traffic          Traffic
+		rate             float64
+		warmUpS, windowS float64
+	}{
+		"300 calls end to end":  {classifier, 1000, 8, 38},
+		"12,000 calls":          {classifier, 100, 24, 120},
+		"just over 40 a second": {classifier, 40.2, 60, 299},
+		"40 a second":           {classifier, 40, 60, 300},
+		"just under a second":   {Traffic{Input: 9700, Output: 1, MayRunBriefly: true}, 1000, 60, 299},
+		"chat":                  {Traffic{Input: 1000, Output: 200, MayRunBriefly: true}, 1000, 60, 300},
+		"turns with pauses":     {Traffic{Input: 1000, Output: 1, Cached: 0.5, PauseS: 1, MayRunBriefly: true}, 1000, 60, 300},
+		"a limit or a fault":    {Traffic{Input: 1000, Output: 1}, 1000, 60, 300},
+	} {
+		var w metrics.Window
+		c.traffic.fillAtRate(&w, loadOf(steady), c.rate)
+		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
+	}
+
+	expect.Equal(t, "users pause", classifier.leastWindowS(loadOf(users), 1000), 300)
+
+	classifier.TurnS = 0.5
+	clients := loadOf(slots)
+	clients.Concurrency = new(100)
+	var w metrics.Window
+	_, err := classifier.Load(clients, &w, 1, true)
+	expect.NoError(t, err)
+	expect.Equal(t, "12,000 calls of clients that send 200 a second", *w.Seconds, 60)
+}
+
+func TestCopiesKeepTheHitsOfTurnsAndOfASystemPrompt(t *testing.T) {
+	traffic := chats()
+	traffic.SystemPrompt = 200
+	generated, err := traffic.Job(100, 1)
+	expect.NoError(t, err)
+	expect.Equal(t, "it has hits", copylaw.Check(t, generated) > 0, true)
+}

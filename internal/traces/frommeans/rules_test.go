@@ -1,0 +1,118 @@
+package frommeans
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// chats has conversations of two calls, each of which takes 2.1 s and is followed by a pause of 30.
+func chats() *Traffic { return &Traffic{Input: 1000, Output: 80, Cached: 0.5, Spread: 1, PauseS: 30} }
+
+func loadOf(change func(*workload.Settings)) *workload.Settings {
+	a := workload.Defaults()
+	change(&a)
+	return &a
+}
+
+func slots(a *workload.Settings)  { a.Mode, a.Concurrency = workload.ModeConcurrency, new(7) }
+func users(a *workload.Settings)  { a.Mode, a.Users = workload.ModeConcurrency, new(7) }
+func steady(a *workload.Settings) { a.Rate = new(2.0) }
+func atOnce(a *workload.Settings) { a.Process = "burst" }
+
+func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
+	for _, c := range []struct {
+		load     func(*workload.Settings)
+		requests int
+		want     string // a benchmark, stated lengths, refused
+	}{
+		{slots, 1, "true true false"}, {slots, 1000, "true true false"}, {slots, 1001, "true true false"}, {slots, mostCalls, "true true false"},
+		{slots, mostCalls + 1, "false true false"},
+		{slots, 0, "false false false"}, {users, 5, "false false false"}, {steady, 5, "false false false"}, {func(*workload.Settings) {}, 5, "false false true"},
+		{atOnce, 1, "false true false"}, {atOnce, mostCalls, "false true false"}, {atOnce, mostCalls + 1, "false true true"},
+	} {
+		a, limits := loadOf(c.load), workload.Limits{Requests: &c.requests}
+		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), HasStatedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
+	}
+	expect.Same(t, "with a window", IsBenchmark(loadOf(slots), metrics.Window{Seconds: new(1.0)}, workload.Limits{Requests: new(5)}), false)
+	traffic := chats()
+	traffic.AsJob()
+	job, err := traffic.Job(40, 1)
+	expect.NoError(t, err)
+	r := job.Report()
+	expect.Same(t, "a job", fmt.Sprint(traffic.SystemPrompt, r.Calls, r.Untimed, r.Independent), "500 40 40 true")
+}
+
+func TestARunWarmsUpForThreeConversations(t *testing.T) {
+	for want, load := range map[string]func(*workload.Settings){
+		"51 900 951 25500": slots, // four times as slow: 3 × 4 × 4.2 s, and 3,000 calls of 2.1 s in 7 slots
+		"0 13758 0 0":      users,
+		"193 1500 0 0":     steady,
+	} {
+		a, w := loadOf(load), metrics.Window{}
+		_, err := chats().Load(a, &w, 1, true)
+		expect.NoError(t, err)
+		warmUp, profile := cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: new(0.0)}), cmp.Or(a.Profile, &workload.Profile{})
+		expect.Same(t, "warm-up, window, duration, ramp", fmt.Sprint(*warmUp.Seconds, *w.Seconds, *cmp.Or(profile.DurationS, new(0.0)), chats().RampMs(a, &w)), want)
+	}
+	for durationS, wantMs := range map[float64]float64{10: 1000, 100: 2100} {
+		a := loadOf(slots)
+		a.Profile = &workload.Profile{DurationS: &durationS}
+		expect.Near(t, "a ramp without a warm-up", chats().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}), wantMs)
+	}
+	// The warm-up has 385.2 calls.
+	for requests, want := range map[int]bool{1540: true, 1541: false} {
+		expect.Same(t, requests, chats().WarmUpWithin(loadOf(steady), metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
+	}
+	short := metrics.Window{Seconds: new(1.0)}
+	expect.Same(t, "a limit that is never reached", chats().WarmUpWithin(loadOf(steady), short, workload.Limits{Requests: new(1540)}) != nil, false)
+	when := timing{startsMs: []float64{10}, pauses: true, untilMs: 15}
+	expect.Same(t, "calls that can start in time", len(when.sent(0, []call{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
+}
+
+func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
+	traffic := chats()
+	expect.Same(t, "without a context", fmt.Sprint(traffic.limits()), "8000 640")
+	traffic.Context, traffic.ImageTokens = 2200, 40
+	expect.Same(t, "with one", fmt.Sprint(traffic.limits()), "2000 160")
+	for want, change := range map[string]func(*Traffic){
+		"":                            func(t *Traffic) { t.Context, t.SystemPrompt = 1080, 505 },
+		"the context length is 1,079": func(t *Traffic) { t.Context = 1079 },
+		"at least 52%":                func(t *Traffic) { t.SystemPrompt = 515 },
+		"shared_prefix":               func(t *Traffic) { t.SystemPrompt = 1000 },
+		"Use fewer images":            func(t *Traffic) { t.Images, t.ImageTokens, t.Context = 1, 21, 1100 },
+		"less than 80%":               func(t *Traffic) { t.Images, t.ImageTokens, t.SystemPrompt = 1, 250, 1000 },
+	} {
+		traffic := chats()
+		change(traffic)
+		expect.Says(t, want, traffic.Validate(), want)
+	}
+}
+
+func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
+	for want, load := range map[string]func(*workload.Settings){
+		"at once": slots, "think time of 30 s": users, "without bursts*30 to 7,000 tokens*50 % of the tokens repeat": steady, "from the start": atOnce,
+	} {
+		traffic := chats()
+		traffic.prompts = [2]int{30, 7000}
+		expect.Says(t, want, traffic.Finding(loadOf(load), 0.5).Text, want)
+	}
+	for ttft, want := range map[metrics.Distribution]bool{{Median: 99, P99: 101}: true, {Median: 100, P99: 101}: false, {Median: 99, P99: 100}: false} {
+		s := &metrics.Summary{Load: &metrics.Load{}, Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}
+		s.Latencies.TTFT = ttft
+		chats().Describe(loadOf(func(a *workload.Settings) { a.Rate, a.Scale, a.Process, a.CV = new(2.0), new(3.0), "gamma", new(2.0) }), s)
+		expect.Same(t, ttft, fmt.Sprint(s.Findings.Has("long_prompts"), *s.Load.Rate, s.Load.Assumed.Bursts, s.Load.Assumed.FromTurns), fmt.Sprint(want, 6, true, true))
+	}
+	for ttftMs, overloaded := range map[float64]bool{50: false, 51: true} {
+		s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Findings: metrics.Findings{{Code: "load_not_reached"}}}
+		s.PerBucket = []metrics.BucketSummary{{WorstPeriod: &metrics.Period{ToMs: 1}}}
+		s.Latencies.TTFT.Mean, s.Latencies.E2E.Mean = ttftMs, 100
+		ExplainShortfall(s)
+		expect.Same(t, ttftMs, []bool{s.Load.Reached, strings.Contains(fmt.Sprint(s.Findings), "only 50 %"), s.Findings.Has("load_not_reached")}, []bool{overloaded, !overloaded, !overloaded})
+	}
+}

@@ -1,0 +1,254 @@
+// Package frommeans makes traffic from the means that a server's metrics give, for people without a log.
+//
+// Lengths are lognormal. Prompts share tokens as conversations do: a call may have a successor, which
+// repeats its prompt and adds to it. The probability of that and the scales of the lengths are fitted
+// to the drawn calls, so that these have the stated means although they are cut at a limit.
+package frommeans
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Format is the format in the header of assumed traffic.
+const Format = "assumed"
+
+// The defaults. On seven public traces, the median coefficient of variation is 0.92 for prompts and
+// 1.19 for answers, and the agents of WEKA's kv-cache-tester call every 33 s.
+const (
+	DefaultSpread = 1.0
+	DefaultPauseS = 30.0
+)
+
+// BurstCV is the coefficient of variation of gamma gaps that stands for bursts. It costs a third of the capacity, which is
+// more than the conversations of Mooncake and of Azure 2023 do. A trace's own coefficient does not carry over to independent gaps.
+const BurstCV = 2
+
+// Limits of the settings.
+const (
+	mostCached = 0.99
+	mostSpread = 10
+	mostTokens = 1 << 21
+	mostPauseS = 3600
+	// longest is the multiple of its mean at which a length is cut.
+	longest = 8
+)
+
+// Traffic describes calls by their means.
+type Traffic struct {
+	Input  float64 // tokens of a whole prompt, without its images
+	Output float64 // tokens of an answer
+	Cached float64 // share of the prompts' tokens that an earlier prompt had
+	Spread float64 // coefficient of variation of the lengths
+	PauseS float64 // between the calls of a conversation
+
+	// Each prompt has Images images with ImageTokens tokens in all. They follow the system prompt, and the calls of a
+	// conversation have the same ones.
+	Images, ImageTokens int
+
+	SystemPrompt int // tokens with which all prompts start; they count towards Cached
+	Context      int // most tokens of a prompt and its answer; 0: no limit
+
+	// OpenSpread says that nobody chose Spread, so a draw lowers it if the context leaves it no room.
+	OpenSpread bool
+	// MayRunBriefly says that no limit, fault or autoscaler counts on the usual length of a run, so that one of short
+	// requests may end sooner.
+	MayRunBriefly bool
+	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
+	TurnS float64
+	// Draws, if set, has the calls that other runs of a study have drawn.
+	Draws *Draws
+
+	prompts, answers [2]int // the least and the most tokens of the last trace
+	staggered        bool   // the slots of the last load open one after another
+	jobCalls         int    // the size of the job that is being drawn, or 0
+}
+
+// Prompt returns the mean tokens of a prompt with its images.
+func (t *Traffic) Prompt() float64 { return t.Input + float64(t.ImageTokens) }
+
+// Validate reports every invalid setting, by its key in the section trace.
+func (t *Traffic) Validate() error {
+	var p setting.Problems
+	tokens := fmt.Sprintf("from 1 to %s tokens", human.Count(mostTokens))
+	p.Check(t.Input >= 1 && t.Input <= mostTokens, "input", t.Input, tokens)
+	p.Check(t.Output >= 1 && t.Output <= mostTokens, "output", t.Output, tokens)
+	p.Add(t.checkCachedShare())
+	p.Check(t.Spread >= 0 && t.Spread <= mostSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", mostSpread))
+	p.Check(t.PauseS >= 0 && t.PauseS <= mostPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", mostPauseS))
+	if p.Err() != nil {
+		return p.Err()
+	}
+
+	return t.checkLengthsAgree()
+}
+
+// checkCachedShare refuses a share out of range, and recognizes a percentage without its sign.
+func (t *Traffic) checkCachedShare() error {
+	if t.Cached >= 0 && t.Cached <= mostCached {
+		return nil
+	}
+
+	// A smaller number may have had its sign, as 120% has become 1.2 by now.
+	const leastBarePercentage = 10
+	var shownShare any = t.Cached
+	if t.Cached > 0 && t.Cached < leastBarePercentage {
+		shownShare = usererr.Words("%.10g (%.10g%%)", t.Cached, 100*t.Cached)
+	}
+
+	message := usererr.Invalid(usererr.This, shownShare, "a share from 0 to 0.99, or from 0% to 99%")
+	if t.Cached >= leastBarePercentage && t.Cached <= 100*mostCached {
+		message = message.Remedy("For a percentage, write %s.", usererr.This.To(fmt.Sprintf("%v%%", t.Cached)))
+	}
+	return invalid.Setting("cached", t.Cached, message)
+}
+
+// checkLengthsAgree refuses lengths that contradict each other, the cached share or the context length.
+func (t *Traffic) checkLengthsAgree() error {
+	system := float64(t.SystemPrompt)
+	context := cmp.Or(t.Context, mostTokens)
+	cachedPercent := usererr.Words("%.4g%%", 100*t.Cached)
+
+	switch {
+	case t.Images > 0 && t.Prompt()+t.Output > float64(context):
+		tooLong := usererr.New("the %d tokens of %s, with the input and the output, exceed the context length of %d tokens",
+			t.ImageTokens, usererr.This.To(t.Images), context).
+			Remedy("Use fewer images, or a smaller %s.", usererr.Sibling("image_size"))
+		return invalid.Setting("images", t.Images, tooLong)
+
+	case t.Images > 0 && system >= t.Input:
+		valid := fmt.Sprintf("less than %.0f%%, the share of the text in a prompt", math.Floor(100*t.Input/t.Prompt()))
+		tooHigh := usererr.Invalid(usererr.This, cachedPercent, valid).
+			Remedy("Lower it, since requests that share only a prefix have different images.")
+		return invalid.Setting("cached", t.Cached, tooHigh)
+
+	case system >= t.Input:
+		valid := usererr.Words("less than the %.7g tokens of %s, which include it", t.Input, usererr.Sibling("input"))
+		return invalid.Setting("shared_prefix", t.SystemPrompt, usererr.Invalid(usererr.This, t.SystemPrompt, valid))
+
+	case system/t.Prompt() > t.Cached+shareTolerance:
+		valid := fmt.Sprintf("at least %.0f%%, the share of the shared prefix", math.Ceil(100*system/t.Prompt()))
+		return invalid.Setting("cached", t.Cached, usererr.Invalid(usererr.This, cachedPercent, valid))
+
+	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
+		tooLong := usererr.New("%s and %s add up to %s tokens (%s + %s), but the context length is %s",
+			usererr.This, usererr.Sibling("output"),
+			human.Count(t.Input+t.Output), human.Count(t.Input), human.Count(t.Output), human.Count(float64(t.Context))).
+			Remedy("Shorten them, or choose a model with a longer context. If you have lowered %s, raise it.",
+				usererr.Key("engine.max_model_len"))
+		return invalid.Setting("input", t.Input, tooLong)
+	}
+	return nil
+}
+
+// blockSize returns the tokens for which one id stands: few enough for the caches of short prompts.
+func (t *Traffic) blockSize() int {
+	if t.Input < 4000 {
+		return 16
+	}
+	return 64
+}
+
+// limits returns the tokens of the longest prompt and the longest answer, which together fit the context.
+func (t *Traffic) limits() (prompt, answer int) {
+	if t.Spread == 0 {
+		return int(math.Round(t.Input)), int(math.Round(t.Output))
+	}
+	times := float64(longest)
+	if t.Context > 0 {
+		times = min(times, float64(t.Context-t.ImageTokens)/(t.Input+t.Output))
+	}
+	return longestLength(t.Input, times, t.SystemPrompt+1), longestLength(t.Output, times, 1)
+}
+
+// longestLength returns a multiple of a mean length. If the mean is the shortest possible length, none can be longer.
+func longestLength(mean, times float64, shortest int) int {
+	if mean == float64(shortest) {
+		return shortest
+	}
+	return int(times * mean)
+}
+
+// repeated returns the share of the tokens behind the system prompt that conversations repeat.
+func (t *Traffic) repeated() float64 {
+	system := float64(t.SystemPrompt)
+	tokens := float64(t.Cached*t.Prompt()) - system
+	if tokens < 1 {
+		return 0
+	}
+	return tokens / (t.Prompt() - system)
+}
+
+// meanTurns returns about how many calls a conversation has.
+func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeated()) }
+
+// callS returns a usual time of a call, from which only the lengths of a run follow: 40 tokens of an
+// answer and 10,000 of a prompt in a second.
+func (t *Traffic) callS() float64 { return t.Output/40 + t.Prompt()/10_000 }
+
+// Finding states the assumptions of a run in which the fleet reused a share of the prompts' tokens.
+func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding {
+	lengths := "Lengths vary as much as their mean"
+	if t.Spread == 0 {
+		lengths = "Lengths are fixed"
+	} else if t.Spread != 1 {
+		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
+	}
+	if t.Spread > 0 {
+		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.prompts[0])), human.Count(float64(t.prompts[1])))
+	}
+	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
+	process := a.DrawnArrivals()
+	ending := ""
+	var bursts advice.Advice
+	switch {
+	case a.Users != nil:
+		lengths += fmt.Sprintf(", and each user has a mean think time of %s s", human.Short(t.PauseS))
+	case IsJob(a):
+		lengths += ", and all requests are there from the start"
+		if t.OpenSpread && t.Spread == 0 {
+			ending = " A job whose lengths vary takes longer, which trace.spread shows."
+		}
+	case process == nil:
+		lengths += ", and each slot sends its next request at once"
+	case process.Process == "poisson":
+		lengths += ", and arrivals are random, without bursts"
+		bursts = advice.On("arrival.cv", "--arrival gamma --cv %d adds bursts.", BurstCV).To(BurstCV)
+		ending = " Give your peak rate; " + bursts.Text
+	default:
+		lengths += ", and arrivals follow the process " + process.Process
+		ending = " Give your peak rate."
+	}
+	if withoutPauses(a) {
+		pause = ""
+	}
+	var sources []string
+	system := float64(t.SystemPrompt) / t.Prompt()
+	if system > 0 {
+		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens are a system prompt", 100*system))
+	}
+	if t.repeated() > 0 {
+		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s", 100*(t.Cached-system), pause))
+	}
+	sharing := "No prompts share tokens."
+	if sources != nil {
+		sharing = strings.Join(sources, ", and ")
+		if !math.IsNaN(reused) {
+			sharing += fmt.Sprintf("; this fleet reused %.0f %%", 100*reused)
+		}
+		sharing += "."
+	}
+	return metrics.Finding{Code: "assumed_traffic", Text: fmt.Sprintf(
+		"The traffic is assumed. %s. %s A fleet that is sized from means can be too small or too large, and with bursts far too small.%s",
+		lengths, sharing, ending), Advice: bursts}
+}

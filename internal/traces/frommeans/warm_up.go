@@ -1,0 +1,87 @@
+package frommeans
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// WarmUpS returns the warm-up that the traffic needs at a rate.
+func (t *Traffic) WarmUpS(a *workload.Settings) float64 {
+	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+	return math.Ceil(warmUpConversations * t.warmUpConversationS(a, rate))
+}
+
+// QuickWindowS returns the measured window of a benchmark on real servers whose length nobody chose. That is
+// five minutes, or as much more as slow traffic needs to show a steady load.
+func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
+	const (
+		minConversationsPerSlot = 4
+		minConversationsAtRate  = 30
+		smallBatch              = 16 // on a server that runs so few requests at once, further clients wait
+	)
+
+	neededS := minConversationsPerSlot * max(t.callS(), t.TurnS)
+	if a.Rate != nil {
+		rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+		neededS = minConversationsAtRate * t.meanTurns() / rate
+	} else if a.Users == nil { // users start inside their conversations, so a few calls of each suffice
+		slots := float64(*cmp.Or(a.Concurrency, a.MaxInFlight)) * *cmp.Or(a.Scale, new(1.0))
+		queuedCallS := t.callS() * slots / smallBatch
+		neededS = max(neededS*t.meanTurns(), minConversationsPerSlot*queuedCallS)
+	}
+	return math.Ceil(max(usualWindowS, neededS))
+}
+
+// CheckWarmUp marks a run at a rate as not steady if it mostly measured conversations that were still building up.
+// Their later turns have the longest prompts, so the tokens fall further short of the load than the requests do.
+func (t *Traffic) CheckWarmUp(asked *workload.Settings, s *metrics.Summary) {
+	const minTokenFraction = 0.9
+
+	load := s.Load
+	if asked.Rate == nil || load.WindowS == nil || *load.WindowS == 0 || s.Overloaded() {
+		return
+	}
+
+	warmUpS := *load.WarmUpS
+	neededS := t.WarmUpS(asked)
+	if middleS := warmUpS + float64(*load.WindowS/2); middleS >= neededS {
+		return
+	}
+
+	turnS := t.callS()
+	if measuredS := s.Latencies.E2E.Mean / 1000; measuredS < turnS {
+		turnS = measuredS
+	}
+	if !withoutPauses(asked) {
+		turnS += t.PauseS
+	}
+	if t.tokenFractionInWindow(warmUpS, *load.WindowS, turnS) >= minTokenFraction {
+		return
+	}
+
+	load.Reached = false
+	s.Findings.Add("not_steady", "The warm-up of %s is shorter than the %s that these conversations need to reach their length, so an overloaded fleet may seem to meet the SLO: %s.",
+		human.Duration(1000*warmUpS), human.Duration(1000*neededS),
+		advice.On("metrics.warm_up.seconds", "allow that warm-up with --window-after %.0fs, in a run that lasts longer", neededS))
+}
+
+// tokenFractionInWindow estimates the fraction of a steady load's prompt tokens that a window carries. Turn k, from 0,
+// first appears after k × turnS. A fraction pᵏ of the conversations reach it, with k + 1 times their first prompt.
+func (t *Traffic) tokenFractionInWindow(warmUpS, windowS, turnS float64) (fraction float64) {
+	const negligible = 1e-6
+
+	p := t.repeated()
+	reaching := 1.0
+	for turn := 0.0; reaching > negligible; turn++ {
+		tokenFraction := (turn + 1) * reaching * (1 - p) * (1 - p)
+		presentS := warmUpS + windowS - float64(turn*turnS)
+		fraction += float64(tokenFraction * min(1, max(0, presentS/windowS)))
+		reaching *= p
+	}
+	return fraction
+}

@@ -1,0 +1,95 @@
+package frommetrics
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// restoreFile is the remedy for a file that has changed since it was written.
+const restoreFile = "Restore the file as it was written, or read the metrics or the log again."
+
+const schema = "reprise.rebuilt"
+
+// header is the first line of a file. Each further one is [time in ms, prompt, output, hits].
+type header struct {
+	Schema  string `json:"schema"`
+	Version int    `json:"version"`
+	Rows    int    `json:"rows"`
+	*Traffic
+}
+
+var fileStart = regexp.MustCompile(`^\{\s*.*"schema":\s*"` + regexp.QuoteMeta(schema) + `"`)
+
+// IsFile reports whether a text begins like that of [Traffic.Write].
+func IsFile(head []byte) bool { return fileStart.Match(head) }
+
+// Write stores the traffic with its verdict. It holds no label, address or line of its source.
+func (t *Traffic) Write(w io.Writer) error {
+	b := bufio.NewWriter(w)
+	if err := json.NewEncoder(b).Encode(header{schema, 1, len(t.requests), t}); err != nil {
+		return err
+	}
+	for _, r := range t.requests {
+		fmt.Fprintf(b, "[%d,%d,%d,%d]\n", r.atMs, r.input, r.output, r.hits)
+	}
+	return b.Flush()
+}
+
+// Keep adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
+func Keep(t trace.Trace, draft *rundir.Draft) error {
+	own, ok := t.(*Trace)
+	if !ok || draft == nil {
+		return nil
+	}
+	f, err := draft.File(tasks.RebuiltFile)
+	if err != nil {
+		return err
+	}
+	return own.Write(f)
+}
+
+// Read is the reverse of [Traffic.Write].
+func Read(r io.Reader) (*Traffic, error) {
+	t := &Traffic{}
+	h := header{Traffic: t}
+	d := json.NewDecoder(r)
+	if err := d.Decode(&h); err != nil || !h.isValid() {
+		return nil, usererr.New("line 1 is not the header of %s, version 1", schema).Remedy(restoreFile)
+	}
+	var lastMs int64
+	for i := range h.Rows {
+		var row []int64
+		if err := d.Decode(&row); err != nil || !isRequest(row, lastMs) || i == 0 && row[0] != 0 {
+			return nil, usererr.New("line %d must hold request %d of %d as [ms, prompt, output, hits], in order of time from 0",
+				i+2, i+1, h.Rows).
+				Remedy(restoreFile)
+		}
+		lastMs = row[0]
+		t.requests = append(t.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return nil, usererr.New("line %d follows the last of the file's %d requests", h.Rows+2, h.Rows).Remedy(restoreFile)
+	}
+	return t, nil
+}
+
+func within[N int | int64 | float64](n, least, most N) bool { return least <= n && n <= most }
+
+func (h *header) isValid() bool {
+	hasFleet := within(h.Servers, 1, MaxRequests) && within(h.Prefixes, 0, mostPrefixes*h.Servers)
+	hasTimes := h.StepMs > 0 && within(h.TokenMs, 0, minuteMs) && len(h.WaitsMs) > 0
+	return h.Version == 1 && within(h.Rows, 1, MaxRequests) && hasFleet && hasTimes
+}
+
+func isRequest(row []int64, lastMs int64) bool {
+	return len(row) == 4 && within(row[0], lastMs, maxSpanMs) &&
+		within(row[1], 1, maxTokens) && within(row[2], 1, maxTokens) && within(row[3], 0, row[1])
+}

@@ -1,0 +1,198 @@
+// Package frommetrics turns what servers have counted into requests.
+//
+// [From] takes the steps between the samples of each [Server], and returns [Traffic] with their counts and sums.
+// The moment of each arrival, each single length and the origin of the cache hits are guesses. The package knows
+// neither where the samples come from nor how to simulate.
+package frommetrics
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+// The limits of what is rebuilt. All requests are held in memory.
+const (
+	MaxRequests = 5_000_000
+	MaxDays     = 90
+
+	maxSpanMs = MaxDays * 24 * 3600_000
+	maxTokens = 1 << 24 // of one prompt or output
+)
+
+// ErrTooMany refuses more than [MaxRequests].
+var ErrTooMany = usererr.New("the period has more than the %s requests that can be rebuilt", human.Count(MaxRequests)).
+	Advise("trace.period", "Choose a shorter --period, such as the busiest hours.")
+
+const chooseBusyPeriod = "Choose a period with traffic."
+
+var errNoArrival = usererr.New("no request has arrived in this period").Remedy(chooseBusyPeriod)
+
+// Span is a stretch of time, in Unix milliseconds.
+type Span struct{ FromMs, ToMs int64 }
+
+// Ms returns its length.
+func (s Span) Ms() int64 { return s.ToMs - s.FromMs }
+
+// Server is what one server has counted.
+type Server struct {
+	Ranks   int    // its data-parallel engines
+	Context int    // the tokens that it allows a request, or 0 if it does not say
+	Seen    []Span // when it is known to have run
+	Steps   []Step // in order; idle ones may be left out
+}
+
+// Step is what has happened between two samples.
+type Step struct {
+	Span
+	Finished         int
+	Prompts, Outputs Lengths // of the finished requests
+	Hits, Queried    float64 // tokens of the prefix cache
+	Running, Waiting int     // at its end
+	Growth           int     // of those two together
+}
+
+// Traffic is a list of requests with the facts about their source. It is a trace once [Traffic.Trace] has laid out
+// the cache hits.
+type Traffic struct {
+	Source  string    `json:"source"`  // "metrics" or "log"
+	Servers int       `json:"servers"` // the most that ran at once
+	Ranks   int       `json:"ranks"`   // likewise, of their data-parallel engines
+	StepMs  int64     `json:"step_ms"`
+	TokenMs float64   `json:"token_ms"` // the mean time that a request ran, per output token
+	WaitsMs []float64 `json:"waits_ms"` // the mean wait in the servers' queues around each minute
+	Queried bool      `json:"queried"`  // the servers report a prefix cache
+	Notes   []string  `json:"notes,omitempty"`
+
+	// Prefixes is the number of shared prefixes that hold the hits. With 0, conversations hold them.
+	Prefixes int     `json:"prefixes"`
+	Verdict  Verdict `json:"verdict,omitempty"`
+	Fleet    string  `json:"fleet,omitempty"` // what was simulated for the verdict
+	// Router was taken for today's, if there are several ranks. IgnoresPrefixes says that it ignores prompts and sessions.
+	Router          string `json:"router,omitempty"`
+	IgnoresPrefixes bool   `json:"scatters,omitempty"`
+
+	requests []request
+}
+
+type request struct {
+	atMs                int64
+	input, output, hits int32
+}
+
+// From rebuilds the requests of the servers. No drawn request exceeds a context above 0, unless the counts say so.
+// gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
+func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
+	all := Total(servers)
+	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
+	switch {
+	case all.Finished == 0:
+		return nil, usererr.New("no request has finished in this period").Remedy(chooseBusyPeriod)
+	case !within(Total(withGateway).Ms(), 0, maxSpanMs):
+		return nil, usererr.New("the samples span over %d days, which is the limit", MaxDays).
+			Advise("trace.period", "Choose a shorter period, such as --period 7d.")
+	}
+	counts, total := arrivalCounts(servers)
+	if max(total, all.Finished) > MaxRequests {
+		return nil, ErrTooMany
+	}
+	if total == 0 {
+		return nil, errNoArrival
+	}
+	t := &Traffic{StepMs: UsualStepMs(servers), Queried: all.Queried > 0, requests: make([]request, 0, total)}
+	t.Servers, t.Ranks = mostAtOnce(servers)
+	rate := rateBySecond(servers, counts, all.Span)
+	random := arrival.NewRand(0, "rebuilt")
+	for i := range servers {
+		longest := min(cmp.Or(context, maxTokens), cmp.Or(servers[i].Context, maxTokens))
+		finished := finishedRequests(servers[i].fittedSteps(), longest, random)
+		if len(finished) == 0 {
+			finished = []request{{input: all.Prompts.mean(all.Finished), output: all.Outputs.mean(all.Finished)}}
+		}
+		t.deal(rate.arrivals(servers[i].Steps, counts[i], random), finished, random)
+	}
+	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.atMs, b.atMs) })
+	if err := t.arriveAt(gateway, random); err != nil {
+		return nil, err
+	}
+	originMs := t.requests[0].atMs
+	for i := range t.requests {
+		t.requests[i].atMs -= originMs
+	}
+	t.measureTimes(withGateway, originMs, all.Outputs.Sum)
+	return t, nil
+}
+
+// deal gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs to
+// requests from before the first sample. Requests that are open at the last one resemble the latest.
+func (t *Traffic) deal(timesMs []int64, finished []request, random *arrival.Rand) {
+	const latest = 1000
+	finished = finished[max(0, len(finished)-len(timesMs)):]
+	for i, atMs := range timesMs {
+		if i >= len(finished) {
+			i = len(finished) - 1 - int(random.Below(uint64(min(latest, len(finished)))))
+		}
+		r := finished[i]
+		r.atMs = atMs
+		t.requests = append(t.requests, r)
+	}
+}
+
+// Total returns the span and the sums of all steps.
+func Total(servers []Server) (all Step) {
+	for _, server := range servers {
+		for _, s := range server.Steps {
+			if all.Ms() == 0 {
+				all.Span = s.Span
+			}
+			all.Span = Span{min(all.FromMs, s.FromMs), max(all.ToMs, s.ToMs)}
+			all.Finished += s.Finished
+			all.Prompts.Sum += s.Prompts.Sum
+			all.Outputs.Sum += s.Outputs.Sum
+			all.Hits += s.Hits
+			all.Queried += s.Queried
+		}
+	}
+	return all
+}
+
+// UsualStepMs returns the median length of a step, or 0 if there is none.
+func UsualStepMs(servers []Server) int64 {
+	var all []int64
+	for _, server := range servers {
+		for _, s := range server.Steps {
+			all = append(all, s.Ms())
+		}
+	}
+	if all == nil {
+		return 0
+	}
+	slices.Sort(all)
+	return all[(len(all)-1)/2]
+}
+
+// mostAtOnce counts the servers and ranks that ran together, so that a replaced pod counts once.
+func mostAtOnce(all []Server) (mostServers, mostRanks int) {
+	type change struct {
+		atMs           int64
+		servers, ranks int
+	}
+	var changes []change
+	for _, s := range all {
+		for _, span := range s.Seen {
+			changes = append(changes, change{span.FromMs, 1, s.Ranks}, change{span.ToMs, -1, -s.Ranks})
+		}
+	}
+	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.atMs, b.atMs), a.servers-b.servers) })
+	var servers, ranks int
+	for _, c := range changes {
+		servers += c.servers
+		ranks += c.ranks
+		mostServers = max(mostServers, servers)
+		mostRanks = max(mostRanks, ranks)
+	}
+	return max(1, mostServers), max(1, mostRanks)
+}

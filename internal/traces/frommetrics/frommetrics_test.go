@@ -1,0 +1,264 @@
+package frommetrics
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// serverOf has steps of 10 s, in which so many requests of 1,000 and 100 tokens finish.
+func serverOf(startMs int64, hitRate float64, finished ...int) Server {
+	s := Server{Ranks: 1, Seen: []Span{{startMs, startMs + 10_000*int64(len(finished))}}}
+	for i, n := range finished {
+		fromMs := startMs + 10_000*int64(i)
+		prompts := 1000 * float64(n)
+		s.Steps = append(s.Steps, Step{
+			Span: Span{fromMs, fromMs + 10_000}, Finished: n, Prompts: Lengths{Sum: prompts}, Outputs: Lengths{Sum: prompts / 10},
+			Queried: prompts, Hits: hitRate * prompts, Running: 1,
+		})
+	}
+	return s
+}
+
+// steady is two servers with a request a second each, for ten minutes.
+func steady(t testing.TB, hitRate float64, waiting int) *Traffic {
+	s := serverOf(0, hitRate, slices.Repeat([]int{10}, 60)...)
+	for i := range s.Steps {
+		s.Steps[i].Waiting = waiting
+	}
+	traffic, err := From([]Server{s, s}, 0)
+	expect.NoError(t, err)
+	return traffic
+}
+
+func TestArrivalsAreEndsPlusTheGrowthOfOpenRequests(t *testing.T) {
+	s := serverOf(0, 0, 5, 5, 0, 5)
+	for i, growth := range []int{20, -5, -2, 0} {
+		s.Steps[i].Growth = growth
+	}
+	counts, total := arrivalCounts([]Server{s})
+	if !slices.Equal(counts[0], []int{25, 0, 0, 3}) || total != 28 {
+		t.Error(counts, total)
+	}
+}
+
+func TestStaggeredSamplesLocateABurst(t *testing.T) {
+	traffic, err := From([]Server{serverOf(0, 0, 0, 500, 0), serverOf(8000, 0, 0, 500, 0)}, 0)
+	expect.NoError(t, err)
+	if ms := traffic.requests[980].atMs - traffic.requests[20].atMs; ms > 2000 {
+		t.Errorf("the burst lasts %d ms: want the 2 s that both steps share", ms)
+	}
+}
+
+func TestLengthsKeepTheirBucketsTheirSumAndTheContext(t *testing.T) {
+	const context = 3000
+	bounds := []float64{0, 10, 200, 2000, math.Inf(1)}
+	describe := func(lengths []int32) (l Lengths) {
+		for i, bound := range bounds[1:] {
+			l.Buckets = append(l.Buckets, Bucket{Above: bounds[i], UpTo: bound})
+		}
+		for _, n := range lengths {
+			i, _ := slices.BinarySearch(bounds[1:], float64(n))
+			l.Buckets[i].Count++
+			l.Sum += float64(n)
+		}
+		return l
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		lengths := rapid.SliceOfN(rapid.Int32Range(1, context), 1, 50).Draw(t, "lengths")
+		want := describe(lengths)
+		if rapid.Bool().Draw(t, "without a histogram") {
+			want.Buckets = nil
+		}
+		drawn := want.draw(len(lengths), context+1, func(int) int { return context }, arrival.NewRand(1, ""))
+		got := describe(drawn)
+		if got.Sum != want.Sum || slices.Max(drawn) > context || want.Buckets != nil && !slices.Equal(got.Buckets, want.Buckets) {
+			t.Fatalf("%v: %v, want %v", drawn, got, want)
+		}
+	})
+}
+
+func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
+	const context = 3000
+	count := func(l *Lengths, length int) {
+		bounds := []float64{0, 10, 200, 1000, 2000, 5000}
+		i, _ := slices.BinarySearch(bounds, float64(length))
+		l.Buckets = append(l.Buckets, Bucket{Above: bounds[i-1], UpTo: bounds[i], Count: 1})
+		l.Sum += float64(length)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		var s Step
+		for _, prompt := range rapid.SliceOfN(rapid.IntRange(1, context-1), 1, 30).Draw(t, "prompts") {
+			s.Finished++
+			count(&s.Prompts, prompt)
+			count(&s.Outputs, context-prompt-rapid.IntRange(0, context-prompt-1).Draw(t, "unused"))
+		}
+		var prompts, outputs float64
+		for _, r := range finishedRequests([]Step{s}, context, arrival.NewRand(1, "")) {
+			prompts += float64(r.input)
+			outputs += float64(r.output)
+			if r.input+r.output > context {
+				t.Fatalf("%+v exceeds the context", r)
+			}
+		}
+		if prompts != s.Prompts.Sum || outputs != s.Outputs.Sum {
+			t.Fatalf("%v and %v tokens, want those of %+v", prompts, outputs, s)
+		}
+	})
+}
+
+func TestAShortContextHidesNoCountedRequest(t *testing.T) {
+	long := Lengths{Sum: 1010, Buckets: []Bucket{{UpTo: 10, Count: 9}, {Above: 900, UpTo: 1000, Count: 1}}}
+	short := Lengths{Sum: 100}
+	for _, s := range []Step{{Finished: 10, Prompts: long, Outputs: short}, {Finished: 10, Prompts: short, Outputs: long}} {
+		all := finishedRequests([]Step{s}, 500, arrival.NewRand(1, ""))
+		expect.Equal(t, s, slices.ContainsFunc(all, func(r request) bool { return max(r.input, r.output) > 900 }), true)
+	}
+}
+
+func TestAShortContextHidesNoCountedTokens(t *testing.T) {
+	traffic, err := From([]Server{serverOf(0, 0, 10)}, 500)
+	expect.NoError(t, err)
+	expect.Same(t, "tokens", traffic.Trace("").Counts.InputTokens, 10_000)
+}
+
+func TestAReplacedServerCountsOnce(t *testing.T) {
+	servers, _ := mostAtOnce([]Server{serverOf(0, 0, 1, 1), serverOf(0, 0, 1), serverOf(10_000, 0, 1)})
+	expect.Equal(t, "servers", servers, 2)
+	servers, _ = mostAtOnce([]Server{serverOf(10_000, 0, 1), serverOf(0, 0, 1)})
+	expect.Equal(t, "the successor is listed first", servers, 1)
+}
+
+func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
+	for _, prefixes := range []int{0, 1, 2} {
+		traffic := steady(t, 0.6, 0)
+		traffic.Prefixes = prefixes
+		laid := traffic.laidOut()
+		blocks := blockIDs{Trace: laid, unused: 1 << 40, open: map[int32][]uint64{}}
+		seen := map[uint64]bool{}
+		hits := 0
+		for i := range laid.requests {
+			for _, id := range blocks.of(i) {
+				if seen[id] {
+					hits += laid.Head.BlockSize
+				}
+				seen[id] = true
+			}
+		}
+		if rate := float64(hits) / 1_200_000; math.Abs(rate-0.6) > 0.01 {
+			t.Errorf("%d prefixes: a hit rate of %v, want 0.6", prefixes, rate)
+		}
+	}
+}
+
+func TestAPromptContinuesTheNearestConversationThatHasPaused(t *testing.T) {
+	traffic := Traffic{TokenMs: 1000, requests: []request{
+		{atMs: 0, input: 1000, output: 1}, // too old
+		{atMs: 400_000, input: 320, output: 1},
+		{atMs: 400_000, input: 800, output: 1},
+		{atMs: 400_000, input: 1600, output: 1},
+		{atMs: 400_000, input: 1000, output: 100}, // still running
+		{atMs: 410_000, input: 1000, output: 1, hits: 700},
+		{atMs: 420_000, input: 1000, output: 1, hits: 100}, // no longer owed
+	}}
+	if got := traffic.conversations(16)[5:]; !slices.Equal(got, []link{{from: 2, blocks: 50}, {}}) {
+		t.Error(got)
+	}
+}
+
+func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
+	for name, c := range map[string]struct {
+		hitRate   float64
+		waiting   int
+		overloads []int         // the prefixes under which requests wait
+		lost      map[int]int32 // of the 600 hits of a request, by the prefixes
+		err       error
+		verdict   Verdict
+		prefixes  int
+	}{
+		"conversations hold":    {hitRate: 0.6, verdict: Holds},
+		"many prefixes":         {hitRate: 0.6, overloads: []int{0}, verdict: Holds, prefixes: 32},
+		"one prefix":            {hitRate: 0.6, overloads: []int{0, 32, 8, 2}, verdict: Holds, prefixes: 1},
+		"nothing holds":         {hitRate: 0.6, overloads: []int{0, 32, 8, 2, 1}, verdict: Refuted},
+		"most hits are lost":    {hitRate: 0.6, lost: map[int]int32{0: 400, 32: 200}, verdict: Holds, prefixes: 8},
+		"some hits are lost":    {hitRate: 0.6, lost: map[int]int32{0: 200}, verdict: Holds},
+		"no cache":              {hitRate: 0.6, lost: map[int]int32{0: 600, 32: 600, 8: 600, 2: 600, 1: 600}, verdict: Holds},
+		"the real servers wait": {hitRate: 0.6, waiting: 2, overloads: []int{0}, verdict: Holds},
+		"no hits to blame":      {overloads: []int{0}, verdict: Slower},
+		"no simulation":         {hitRate: 0.6, err: errors.ErrUnsupported, verdict: Unchecked},
+	} {
+		traffic := steady(t, c.hitRate, c.waiting)
+		err := traffic.Check(func(_ trace.Trace, row func(*metrics.Row) bool) error {
+			waitMs := int64(3000)
+			if slices.Contains(c.overloads, traffic.Prefixes) {
+				waitMs = 20_000
+			}
+			for _, r := range traffic.requests {
+				row(&metrics.Row{ArrivalMs: float64(r.atMs), AdmitMs: float64(r.atMs + waitMs), InputTokens: 1000, CachedTokens: 600 - c.lost[traffic.Prefixes]})
+			}
+			return c.err
+		})
+		if err != c.err || traffic.Verdict != c.verdict || traffic.Prefixes != c.prefixes {
+			t.Errorf("%s: %s with %d prefixes, %v", name, traffic.Verdict, traffic.Prefixes, err)
+		}
+	}
+}
+
+func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
+	given := steady(t, 0.6, 0).Trace("")
+	crowded, _ := tasks.Opposite(given, tasks.WholeSteps)
+	isLate := func(r request) bool { return r.atMs%10_000 > 5000 }
+	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
+		t.Error("want only the opposite in the first half of each step")
+	}
+	shared, _ := tasks.Opposite(given, tasks.AssumedConversations)
+	expect.Same(t, "prefixes", []int{given.Prefixes, shared.(*Trace).Prefixes}, []int{0, 1})
+}
+
+func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
+	for found, want := range map[float64]float64{0.2: 0.4, 0.6: 0.9, 0.95: 0.95} {
+		traffic := steady(t, found, 0)
+		traffic.IgnoresPrefixes = true
+		gathered, err := tasks.Opposite(traffic.Trace(""), tasks.TodaysHits)
+		expect.NoError(t, err)
+		if got := gathered.(*Trace).HitRate(); math.Abs(got-want) > 0.01 || math.Abs(traffic.HitRate()-found) > 0.01 {
+			t.Errorf("%v: the opposite has %v, and the traffic %v", found, got, traffic.HitRate())
+		}
+	}
+}
+
+func TestAFileIsReadWholeOrRefused(t *testing.T) {
+	traffic := steady(t, 0.6, 1)
+	var file strings.Builder
+	expect.NoError(t, traffic.Write(&file))
+	text := file.String()
+	read, err := Read(strings.NewReader(text))
+	expect.NoError(t, err)
+	expect.Same(t, "traffic", *read, *traffic)
+	_, err = Read(strings.NewReader(text[:strings.LastIndex(text, "[")]))
+	expect.Says(t, "cut", err, "line 1201*1200 of 1200")
+	_, err = Read(strings.NewReader(text + text))
+	expect.Says(t, "doubled", err, "line 1202")
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add([]byte(`{"version":1,"rows":2,"servers":1,"step_ms":5,"waits_ms":[0]} [0,90,1,0] [9,99,1,50]`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if traffic, err := Read(bytes.NewReader(text)); err == nil {
+			all, err := tasks.All(traffic.Trace(""))
+			expect.NoError(t, err)
+			expect.Same(t, "tasks", len(all), len(traffic.requests))
+		}
+	})
+}

@@ -1,0 +1,223 @@
+package frommetrics
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/portablemath"
+)
+
+// Lengths describes the prompts or the outputs of some requests.
+type Lengths struct {
+	Sum     float64
+	Buckets []Bucket // nil without a histogram
+}
+
+// Bucket counts the lengths above one bound and up to another, which may be infinite.
+type Bucket struct {
+	Above, UpTo float64
+	Count       int
+}
+
+func (l Lengths) mean(requests int) int32 { return tokens(l.Sum / float64(requests)) }
+
+// Extend adds more lengths, of which only the sum is known, to those of some requests. They get the same histogram,
+// with bounds that are widened towards their own mean.
+func (l *Lengths) Extend(requests, more int, sum float64) {
+	ratio := sum * float64(requests) / max(1, l.Sum*float64(more))
+	l.Sum += sum
+	var seen, given int
+	for _, b := range l.Buckets {
+		seen += b.Count
+		if n := (seen*more+requests/2)/max(1, requests) - given; n > 0 {
+			l.Buckets = append(l.Buckets, Bucket{Above: math.Floor(b.Above * min(1, ratio)), UpTo: math.Ceil(b.UpTo * max(1, ratio)), Count: n})
+			given += n
+		}
+	}
+}
+
+func tokens(length float64) int32 { return int32(max(1, min(math.Round(length), maxTokens))) }
+
+// finishedRequests returns the requests that a server has finished, without their times.
+func finishedRequests(steps []Step, context int, random *arrival.Rand) (all []request) {
+	var promptsLeft, outputsLeft float64 // a sample can fall between the updates of a sum and of its count
+	for _, s := range steps {
+		promptsLeft += s.Prompts.Sum
+		outputsLeft += s.Outputs.Sum
+		if s.Finished == 0 {
+			continue
+		}
+		s.Prompts.Sum = promptsLeft
+		s.Outputs.Sum = outputsLeft
+		outputs := s.Outputs.draw(s.Finished, context, func(int) int { return context - int(s.Prompts.mean(s.Finished)) }, random)
+		prompts := s.Prompts.draw(s.Finished, context, func(i int) int { return context - int(outputs[i]) }, random)
+		outputs = fitOutputs(prompts, outputs, context)
+		for i := range prompts {
+			all = append(all, request{input: prompts[i], output: outputs[i]})
+			promptsLeft -= float64(prompts[i])
+			outputsLeft -= float64(outputs[i])
+		}
+	}
+	shareHits(steps, all)
+	return all
+}
+
+// shuffled returns the bucket of each of n lengths, or nil if the histogram counts another number.
+func (l Lengths) shuffled(n int, random *arrival.Rand) (each []Bucket) {
+	for _, b := range l.Buckets {
+		for range min(b.Count, n+1) {
+			each = append(each, b)
+			last := len(each) - 1
+			other := random.Below(uint64(len(each)))
+			each[last], each[other] = each[other], each[last]
+		}
+	}
+	if len(each) != n {
+		return nil
+	}
+	return each
+}
+
+// unitLength is the shape of lengths without a histogram, as for traffic that is given by its means.
+var unitLength = arrival.NewLogNormal(1, 1)
+
+// draw returns n lengths with the sum of l. Each lies in its bucket, and if the sum allows that, within its room
+// or at least below the context.
+func (l Lengths) draw(n, context int, room func(i int) int, random *arrival.Rand) []int32 {
+	buckets := l.shuffled(n, random)
+	drawn := make([]float64, n)
+	lows := make([]float64, n)
+	fitting := make([]float64, n)
+	alone := make([]float64, n)
+	highs := make([]float64, n)
+	for i := range drawn {
+		b := Bucket{UpTo: l.Sum}
+		if buckets != nil {
+			b = buckets[i]
+		}
+		lows[i] = b.Above + 1
+		highs[i] = max(lows[i], min(b.UpTo, l.Sum))
+		alone[i] = max(lows[i], min(highs[i], float64(context-1)))
+		fitting[i] = max(lows[i], min(highs[i], float64(room(i))))
+		if buckets != nil {
+			drawn[i] = lows[i] * portablemath.Exp(float64(random.Float64()*portablemath.Ln(fitting[i]/lows[i])))
+		} else {
+			drawn[i] = unitLength.Draw(random)
+		}
+	}
+	if buckets == nil {
+		scale := l.Sum / lists.Sum(drawn)
+		for i := range drawn {
+			drawn[i] = max(1, min(drawn[i]*scale, fitting[i]))
+		}
+	}
+	for _, ends := range [][]float64{lows, fitting, alone, highs} {
+		moveTowards(drawn, ends, l.Sum)
+	}
+	return rounded(drawn)
+}
+
+// fitOutputs moves output tokens to the requests that have room for them, since histograms do not say which output
+// belongs to which prompt. A length that fills the context alone shows that the server had a longer one.
+func fitOutputs(prompts, outputs []int32, context int) []int32 {
+	if int(max(slices.Max(prompts), slices.Max(outputs))) >= context {
+		return outputs
+	}
+	lengths := make([]float64, len(outputs))
+	rooms := make([]float64, len(outputs))
+	for i := range outputs {
+		lengths[i] = float64(outputs[i])
+		rooms[i] = float64(context - int(prompts[i]))
+	}
+	spill(lengths, rooms)
+	return rounded(lengths)
+}
+
+// fittedSteps moves prompt tokens to the steps that have room for them in the server's own context. A log gives its
+// prompts by a rounded hit rate, so their total is far more exact than that of one step.
+func (server Server) fittedSteps() []Step {
+	if server.Context == 0 {
+		return server.Steps
+	}
+	steps := slices.Clone(server.Steps)
+	var sums, rooms []float64
+	for _, s := range steps {
+		sums = append(sums, s.Prompts.Sum)
+		rooms = append(rooms, max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
+	}
+	spill(sums, rooms)
+	for i := range steps {
+		steps[i].Prompts.Sum = sums[i]
+	}
+	return steps
+}
+
+// spill gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the room.
+func spill(values, limits []float64) {
+	total := lists.Sum(values)
+	if total > lists.Sum(limits) {
+		return
+	}
+	for i := range values {
+		values[i] = min(values[i], limits[i])
+	}
+	moveTowards(values, limits, total)
+}
+
+// moveTowards moves all values by one share of the way to their ends, as far as that brings their sum to the total.
+func moveTowards(values, ends []float64, total float64) {
+	way := lists.Sum(ends) - lists.Sum(values)
+	if way == 0 {
+		return
+	}
+	share := max(0, min((total-lists.Sum(values))/way, 1))
+	for i := range values {
+		values[i] += float64(share * (ends[i] - values[i]))
+	}
+}
+
+// rounded keeps the sum.
+func rounded(lengths []float64) []int32 {
+	whole := make([]int32, len(lengths))
+	left := 0.0
+	for i, length := range lengths {
+		left += length
+		whole[i] = tokens(left)
+		left -= float64(whole[i])
+	}
+	return whole
+}
+
+// shareHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found by
+// the running totals, because vLLM counts hits when it admits a request, and lengths when it ends.
+func shareHits(steps []Step, requests []request) {
+	queried := []float64{0}
+	hits := []float64{0}
+	for _, s := range steps {
+		if s.Queried > 0 {
+			queried = append(queried, queried[len(queried)-1]+s.Queried)
+			hits = append(hits, hits[len(hits)-1]+min(s.Hits, s.Queried))
+		}
+	}
+	last := len(queried) - 1
+	if hits[last] == 0 {
+		return
+	}
+	var prompts, done, given float64
+	for _, r := range requests {
+		prompts += float64(r.input)
+	}
+	scale := queried[last] / prompts
+	for i := range requests {
+		r := &requests[i]
+		done += float64(r.input)
+		at := min(done*scale, queried[last])
+		step, _ := slices.BinarySearch(queried[1:], at)
+		share := (at - queried[step]) / (queried[step+1] - queried[step])
+		due := (hits[step] + float64(share*(hits[step+1]-hits[step]))) / scale
+		r.hits = max(0, min(int32(math.Round(due-given)), r.input))
+		given += float64(r.hits)
+	}
+}

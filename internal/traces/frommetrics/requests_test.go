@@ -1,0 +1,165 @@
+package frommetrics
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func TestTheRateOfOneServerIsEvenWithinEachStep(t *testing.T) {
+	s := Server{Steps: []Step{{Span: Span{5000, 7000}}, {Span: Span{7000, 9000}}}}
+	r := rateBySecond([]Server{s}, [][]int{{4, 10}}, Span{5000, 9000})
+	for i := range r.seconds {
+		r.seconds[i] = math.Round(r.seconds[i])
+	}
+	expect.Equal(t, "all", r.seconds, []float64{2, 2, 5, 5, 0})
+	expect.Equal(t, "two seconds", r.during(Span{6000, 8000}), []float64{2, 5})
+	expect.Equal(t, "less than one", r.during(Span{7000, 7200}), []float64{5})
+}
+
+func TestArrivalsFollowTheRateWithinAStep(t *testing.T) {
+	r := rate{originMs: 5000, seconds: []float64{0, 1, 0, 3}}
+	var byHalfSecond [8]float64
+	for _, atMs := range r.arrivals([]Step{{Span: Span{5000, 9000}}}, []int{8000}, arrival.NewRand(1, "")) {
+		byHalfSecond[(atMs-5000)/500]++
+	}
+	for i, want := range []float64{0, 0, 1000, 1000, 0, 0, 3000, 3000} {
+		expect.Equal(t, byHalfSecond, math.Abs(byHalfSecond[i]-want) <= want/10, true)
+	}
+}
+
+func TestLengthsHaveTheAssumedShape(t *testing.T) {
+	const n = 4000
+	for name, c := range map[string]struct {
+		lengths          Lengths
+		quartile, median float64
+	}{
+		"log-uniform in a bucket":   {lengths: Lengths{Sum: n * 9900 / math.Log(100), Buckets: []Bucket{{Above: 99, UpTo: 10_000, Count: n}}}, quartile: 316, median: 1000},
+		"log-normal with σ² = ln 2": {lengths: Lengths{Sum: n * 1000}, quartile: 403, median: 707},
+	} {
+		drawn := c.lengths.draw(n, maxTokens, func(int) int { return maxTokens }, arrival.NewRand(1, ""))
+		slices.Sort(drawn)
+		if math.Abs(float64(drawn[n/4])-c.quartile) > 100 || math.Abs(float64(drawn[n/2])-c.median) > 100 {
+			t.Errorf("%s: %d and %d, want about %v and %v", name, drawn[n/4], drawn[n/2], c.quartile, c.median)
+		}
+	}
+	tooMany := Lengths{Buckets: []Bucket{{UpTo: 10, Count: 3}}}
+	expect.Equal(t, "a histogram of another count", tooMany.shuffled(2, arrival.NewRand(1, "")), nil)
+}
+
+func stepOf(finished int, prompts, outputs float64) Step {
+	return Step{Span: Span{0, 1000}, Finished: finished, Prompts: Lengths{Sum: prompts}, Outputs: Lengths{Sum: outputs}}
+}
+
+func TestTokensWaitForTheCountOfTheirRequest(t *testing.T) {
+	got := finishedRequests([]Step{stepOf(0, 100, 10), stepOf(1, 200, 20), stepOf(1, 50, 5)}, 1000, arrival.NewRand(1, ""))
+	expect.Equal(t, "requests", got, []request{{input: 300, output: 30}, {input: 50, output: 5}})
+}
+
+func TestPromptAndOutputShareTheContext(t *testing.T) {
+	for _, r := range finishedRequests([]Step{stepOf(200, 200*400, 200*100)}, 700, arrival.NewRand(1, "")) {
+		if r.input+r.output > 700 || r.output > 700-400 {
+			t.Fatalf("%+v: want 700 tokens at most, and room for the mean prompt", r)
+		}
+	}
+}
+
+func TestARequestHasTheHitRateOfItsTokens(t *testing.T) {
+	// The first quarter of the tokens hit always, and the others one time in five.
+	got := []request{{input: 50}, {input: 100}, {input: 250}}
+	shareHits([]Step{{Queried: 200, Hits: 300}, {}, {Queried: 600, Hits: 120}}, got)
+	expect.Equal(t, "hits", got, []request{{input: 50, hits: 50}, {input: 100, hits: 50 + 10}, {input: 250, hits: 50}})
+}
+
+func TestArrivalsGetTheLatestLengths(t *testing.T) {
+	finished := make([]request, 3000)
+	for i := range finished {
+		finished[i].input = int32(i)
+	}
+	var few, many Traffic
+	few.deal([]int64{7, 8}, finished, nil)
+	expect.Equal(t, "fewer arrivals", few.requests, []request{{atMs: 7, input: 2998}, {atMs: 8, input: 2999}})
+	many.deal(make([]int64, 3050), finished, arrival.NewRand(1, ""))
+	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], func(r request) bool { return r.input < 2000 }), false)
+}
+
+func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
+	late := Step{Span: Span{5000, 6000}, Growth: 1}
+	got, err := From([]Server{{Steps: []Step{stepOf(4, 400, 40)}}, {Steps: []Step{late}}}, 0)
+	expect.NoError(t, err)
+	last := got.requests[4]
+	expect.Equal(t, "the open request", last, request{atMs: last.atMs, input: 100, output: 10})
+	expect.Equal(t, "a cache without queries", got.Queried, false)
+}
+
+func TestCountsOutsideTheLimitsAreRefused(t *testing.T) {
+	const ninetyDaysMs = 7_776_000_000
+	for _, c := range []struct {
+		step Step
+		want string
+	}{
+		{step: Step{Growth: 1}, want: "no request has finished"},
+		{step: Step{Span: Span{0, ninetyDaysMs + 1}, Finished: 1}, want: "over 90 days"},
+		{step: Step{Finished: 5_000_001, Growth: -5_000_001}, want: "more than the 5,000,000"},
+		{step: Step{Span: Span{0, ninetyDaysMs}, Finished: 5_000_000, Growth: -5_000_000}, want: "no request has arrived"},
+	} {
+		_, err := From([]Server{{Steps: []Step{c.step}}}, 0)
+		expect.Says(t, c.step, err, c.want)
+	}
+}
+
+func TestServersAddUp(t *testing.T) {
+	servers := []Server{serverOf(20_000, 0.5, 1), serverOf(10_000, 0.25, 2, 2), serverOf(30_000, 0, 1)}
+	expect.Equal(t, "total", Total(servers), Step{
+		Span: Span{10_000, 40_000}, Finished: 6, Prompts: Lengths{Sum: 6000}, Outputs: Lengths{Sum: 600}, Hits: 1500, Queried: 6000,
+	})
+	servers[0].Ranks = 4
+	_, ranks := mostAtOnce(servers)
+	expect.Equal(t, "ranks", ranks, 5)
+	expect.Equal(t, "the usual step", UsualStepMs([]Server{{Steps: []Step{{Span: Span{0, 9}}, {Span: Span{9, 10}}, {Span: Span{10, 15}}}}}), 5)
+}
+
+func TestTimesFollowFromTheGaugesByLittlesLaw(t *testing.T) {
+	traffic := Traffic{StepMs: 10_000}
+	for _, minute := range []int64{0, 1, 1, 2, 3, 3} {
+		traffic.requests = append(traffic.requests, request{atMs: 60_000 * minute})
+	}
+	traffic.measureTimes([]Server{{Steps: []Step{
+		{Span: Span{595_000, 605_000}, Running: 2, Waiting: 6}, // 60 s of waiting in minute 0
+		{Span: Span{700_000, 790_000}, Running: 1, Waiting: 3}, // a gap counts as two steps: 60 s in minute 3
+		{Span: Span{900_000, 910_000}, Waiting: 3},             // after the last arrival: 30 s more
+	}}}, 600_000, 800)
+	expect.Equal(t, "per token", traffic.TokenMs, 40_000/800)
+	expect.Equal(t, "waits", traffic.WaitsMs, []float64{60_000 / 3, 60_000 / 4, 90_000 / 5, 90_000 / 3})
+}
+
+func TestAGuessOverloadsIfOverOneRequestInTwentyWaitsLong(t *testing.T) {
+	traffic := Traffic{WaitsMs: []float64{1000, 999, 1000}, requests: slices.Repeat([]request{{input: 1}}, 40)}
+	for _, c := range []struct {
+		requests     int
+		atMs, waitMs float64
+		want         bool
+	}{
+		{requests: 3, atMs: 60_000, waitMs: 10_001, want: true},
+		{requests: 2, atMs: 60_000, waitMs: 10_001},
+		{requests: 3, atMs: 60_000, waitMs: 10_000},
+		{requests: 3, atMs: 59_999, waitMs: 10_001},
+		{requests: 3, atMs: 900_000, waitMs: 10_001},
+	} {
+		goesOn := true
+		overloaded, hitRate, _ := traffic.try(func(_ trace.Trace, row func(*metrics.Row) bool) error {
+			for range c.requests {
+				goesOn = row(&metrics.Row{ArrivalMs: c.atMs, AdmitMs: c.atMs + c.waitMs, InputTokens: 8, CachedTokens: 2})
+			}
+			return nil
+		})
+		expect.Equal(t, c, overloaded, c.want)
+		expect.Equal(t, c, goesOn, !c.want)
+		expect.Equal(t, c, hitRate, 0.25)
+	}
+}

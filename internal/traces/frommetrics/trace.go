@@ -1,0 +1,211 @@
+package frommetrics
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Format is the format in the header of a [Trace].
+const Format = "rebuilt"
+
+// Trace is [Traffic] as a trace. It builds each task when a pass reaches it.
+type Trace struct {
+	tasks.Derived
+	Traffic
+	links []link // nil without hits
+}
+
+// Trace returns the traffic as it is now. name stands for its file, whose digest is that of [Traffic.Write].
+func (t *Traffic) Trace(name string) *Trace {
+	result := t.laidOut()
+	sum := sha256.New()
+	_ = t.Write(sum) // a hash takes all
+	result.Counts.Files = []trace.File{{Path: name, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
+	result.describe()
+	return result
+}
+
+// InMemory is [trace.InMemory] for any trace. It leaves a rebuilt one as it is, which reads no file and can then
+// still be checked and kept.
+func InMemory(t trace.Trace) (trace.Trace, error) {
+	if t.Header().Format == Format {
+		return t, nil
+	}
+	return trace.InMemory(t)
+}
+
+// laidOut returns the trace without a description.
+func (t *Traffic) laidOut() *Trace {
+	n := len(t.requests)
+	result := &Trace{Traffic: *t}
+	result.Open = result.source
+	result.Head = trace.Header{Format: Format}
+	result.Counts = trace.Report{Rows: n, Tasks: n, Calls: n, Independent: true, LastMs: float64(t.requests[n-1].atMs)}
+	for _, r := range t.requests {
+		result.Counts.InputTokens += int64(r.input)
+		result.Counts.OutputTokens += int64(r.output)
+	}
+	if t.HitRate() == 0 {
+		return result
+	}
+	size := int32(16)
+	for size < 512 && int64(size)*128 < result.Counts.InputTokens/int64(n) { // few ids, and under 2 % lost to rounding
+		size *= 2
+	}
+	result.Head = trace.Header{Format: Format, Depth: trace.Blocks, BlockSize: int(size), IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted}
+	if t.Prefixes > 0 {
+		result.links = t.sharedPrefixes(size)
+	} else {
+		result.links = t.conversations(size)
+	}
+	return result
+}
+
+func (t *Trace) source() (trace.Source, error) {
+	blocks := blockIDs{Trace: t, unused: uint64(t.Prefixes * t.prefixBlocks()), open: map[int32][]uint64{}}
+	i := 0
+	return tasks.Func(func() (*trace.Task, error) {
+		if i == len(t.requests) {
+			return nil, io.EOF
+		}
+		r := t.requests[i]
+		call := trace.Node{ID: "r" + strconv.Itoa(i), Kind: trace.LLM, NoPriority: true, InputTokens: r.input, OutputTokens: r.output, Extends: -1}
+		if t.links != nil {
+			call.Input = token.Blocks(blocks.of(i), t.Head.BlockSize, int(r.input), 0)
+		}
+		i++
+		return &trace.Task{ID: call.ID, ReleaseMs: float64(r.atMs), Nodes: []trace.Node{call}}, nil
+	}), nil
+}
+
+// prefixBlocks is the number of ids that each shared prefix may use.
+func (t *Trace) prefixBlocks() int { return maxTokens / max(1, t.Head.BlockSize) }
+
+// blockIDs numbers the blocks of the prompts during one pass.
+type blockIDs struct {
+	*Trace
+	unused uint64
+	open   map[int32][]uint64 // of the prompts that are yet to be continued
+}
+
+func (b *blockIDs) of(request int) []uint64 {
+	size := b.Head.BlockSize
+	ids := make([]uint64, (int(b.requests[request].input)+size-1)/size)
+	l := b.links[request]
+	if b.Prefixes > 0 {
+		for i := range ids[:l.blocks] {
+			ids[i] = uint64(int(l.from)*b.prefixBlocks() + i)
+		}
+	} else if l.blocks > 0 {
+		copy(ids, b.open[l.from][:l.blocks])
+		delete(b.open, l.from)
+	}
+	for i := int(l.blocks); i < len(ids); i++ {
+		ids[i] = b.unused
+		b.unused++
+	}
+	if l.continued {
+		b.open[int32(request)] = ids
+	}
+	return ids
+}
+
+// describe says what is known and what is assumed.
+func (t *Trace) describe() {
+	r := &t.Counts
+	r.Filled = true
+	r.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s", t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
+	r.Assumptions = []trace.Assumption{{Name: tasks.WholeSteps, Opposite: t.opposite((*Traffic).crowd)}}
+	switch {
+	case t.links == nil:
+		r.Summary += "; no prompts share a prefix"
+		if !t.Queried && t.Verdict != Stated {
+			r.Assumptions = append(r.Assumptions, trace.Assumption{Name: tasks.LengthsOnly})
+		}
+	case t.Prefixes > 0:
+		r.Summary += "; shared prefixes are assumed"
+	default:
+		r.Summary += "; conversations are assumed"
+	}
+	if t.links != nil && t.Router != "" {
+		r.Summary += "; today's router is taken to be " + t.Router
+	}
+	if t.links != nil && t.IgnoresPrefixes {
+		r.Assumptions = append(r.Assumptions, trace.Assumption{Name: tasks.TodaysHits, Opposite: t.opposite((*Traffic).gatherHits)})
+	}
+	r.AddNote(trace.Note{Text: r.Summary, Minor: true})
+	r.Notes = append(r.Notes, t.Notes...)
+	if t.HitRate() >= fewHits && lists.Sum(t.WaitsMs) > longWaitMs*float64(len(t.WaitsMs)) {
+		r.AddNote(trace.Note{Text: "the servers were overloaded, which lowered their prefix cache hit rate, and the rebuilt traffic keeps that low rate, so a fleet may be far too large; reprise record shows which prefixes the prompts really share"})
+	}
+	t.describeVerdict()
+}
+
+func (t *Trace) describeVerdict() {
+	const remedy = "reprise record shows which prefixes the prompts really share"
+	r := &t.Counts
+	overload := t.Fleet + " where the real servers had no persistent queue"
+	hits := human.Percent(t.HitRate()) + " of cache hits"
+	switch {
+	case t.Verdict == Refuted:
+		r.AddNote(trace.Note{Code: tasks.Refuted, Text: fmt.Sprintf(
+			"The rebuilt traffic overloads %s, whether its %s come from multi-turn chats or from shared prefixes, so it cannot size a fleet: take a trace with reprise record, or describe your current servers if they differ from these.", overload, hits)})
+	case t.Verdict == Slower:
+		r.AddNote(trace.Note{Text: "the rebuilt traffic overloads " + overload + "; if these are today's servers, reprise fit corrects their speed"})
+	case t.Verdict == Stated || t.HitRate() < fewHits:
+	case t.Prefixes > 0:
+		note := fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, %s", t.Fleet, hits, remedy, keepConversations)
+		r.AddNote(trace.Note{Text: note, Advice: keepConversations})
+	default:
+		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeated()), remedy)
+		r.AddNote(trace.Note{Text: note})
+		r.Assumptions = append(r.Assumptions, trace.Assumption{
+			Name: tasks.AssumedConversations, Note: note,
+			Opposite: t.opposite(func(other *Traffic) { other.Prefixes = 1 }),
+		})
+		if t.Verdict == Unchecked {
+			const unchecked = "the assumed conversations were not checked against the real servers' queues, because that check needs one pool with your current GPU, model and layout, "
+			r.AddNote(trace.Note{Text: unchecked + withoutPolicy.Text, Advice: withoutPolicy})
+		}
+	}
+}
+
+// repeated returns the share of the prompts' tokens that have a link.
+func (t *Trace) repeated() float64 {
+	blocks := 0
+	for _, l := range t.links {
+		blocks += int(l.blocks)
+	}
+	return float64(blocks*t.Head.BlockSize) / float64(t.Counts.InputTokens)
+}
+
+func (t *Trace) opposite(change func(*Traffic)) func() (trace.Trace, error) {
+	return func() (trace.Trace, error) {
+		other := t.Traffic
+		other.Verdict = Stated
+		change(&other)
+		return other.Trace(t.Counts.Files[0].Path), nil
+	}
+}
+
+// crowd moves the arrivals of each step into its first half.
+func (t *Traffic) crowd() {
+	t.requests = slices.Clone(t.requests)
+	for i := range t.requests {
+		t.requests[i].atMs -= t.requests[i].atMs % t.StepMs / 2
+	}
+}
+
+var withoutPolicy = advice.On("", "and no --policy")
+
+var keepConversations = advice.On("trace.sharing", "and --sharing sessions keeps the multi-turn chats if your current servers differ from these")

@@ -1,0 +1,119 @@
+package chathistory_test
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/record/internal/chathistory"
+	"github.com/reprise-sim/reprise/record/internal/graph"
+	"github.com/reprise-sim/reprise/record/internal/journal"
+	"github.com/reprise-sim/reprise/record/internal/wire"
+)
+
+// stored is a call's conversation in a trace.
+type stored struct {
+	Extends  string            `json:"extends"`
+	Keep     int               `json:"keep"`
+	System   []json.RawMessage `json:"system"`
+	Tools    json.RawMessage   `json:"tools"`
+	Messages []json.RawMessage `json:"messages"`
+}
+
+// whole expands a conversation with the parts that it inherits.
+func whole(calls map[string]stored, id string) stored {
+	s := calls[id]
+	if s.Extends == "" {
+		return s
+	}
+	before := whole(calls, s.Extends)
+	s.Messages = slices.Concat(before.Messages[:s.Keep], s.Messages)
+	if s.System == nil {
+		s.System = before.System
+	}
+	if s.Tools == nil {
+		s.Tools = before.Tools
+	}
+	return s
+}
+
+// joined formats messages as a JSON list.
+func joined(messages []json.RawMessage) string {
+	var all []string
+	for _, m := range messages {
+		all = append(all, string(m))
+	}
+	return "[" + strings.Join(all, ",") + "]"
+}
+
+// A trace preserves every request, however agents repeat each other or change system prompts and tools.
+func TestConversationsRoundTrip(t *testing.T) {
+	dir := t.TempDir()
+	rapid.Check(t, func(t *rapid.T) {
+		path := filepath.Join(dir, rand.Text())
+		w, err := journal.Create(path, &journal.Start{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		book := chathistory.New(false)
+		agents := make([][]string, 3)
+		word := rapid.SampledFrom([]string{"a", "b"})
+		system := rapid.SampledFrom([]string{"", `{"role":"system","content":"one"}`, `{"role":"system","content":"two"}`})
+		tools := rapid.SampledFrom([]string{"", `[{"type":"function","function":{"name":"f"}}]`, `[{"type":"function","function":{"name":"g"}}]`})
+		type sent struct{ system, messages, tools string }
+		var want []sent
+		for seq := range rapid.Int64Range(1, 10).Draw(t, "calls") {
+			i := rapid.IntRange(0, len(agents)-1).Draw(t, "agent")
+			agents[i] = append(agents[i], fmt.Sprintf(`{"role":"user","content":%q}`, word.Draw(t, "user")))
+			one := sent{system.Draw(t, "system"), "[" + strings.Join(agents[i], ",") + "]", tools.Draw(t, "tools")}
+			body := `{"model":"m","messages":[` + strings.TrimPrefix(one.system+","+strings.Join(agents[i], ","), ",") + `]`
+			if one.tools != "" {
+				body += `,"tools":` + one.tools
+			}
+			q, a := wire.ParseRequest(wire.Chat, []byte(body+"}"), 1), wire.NewReply(wire.Chat)
+			answer := word.Draw(t, "answer")
+			a.Whole(fmt.Appendf(nil, `{"choices":[{"message":{"content":%q}}]}`, answer), 0)
+			agents[i] = append(agents[i], fmt.Sprintf(`{"role":"assistant","content":%q}`, answer))
+			c := &journal.Call{Seq: seq + 1, API: "chat", StartMs: float64(seq), EndMs: float64(seq) + 0.5, Outcome: journal.Done, Input: 9, Output: 1, Talk: book.Entry(q, a)}
+			book.Learn(c.Seq, c.Talk, a)
+			w.Append(&journal.Entry{Call: c})
+			want = append(want, one)
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		j, err := journal.Open(path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		calls := map[string]stored{}
+		r := graph.Build(j)
+		defer j.Close()
+		for task := range r.Tasks {
+			for i, n := range task.Nodes {
+				if err := task.Fill(i, &n); err != nil {
+					t.Fatal(err)
+				}
+				if text := n.Details.Messages; text != nil {
+					var s stored
+					if err := json.Unmarshal(text, &s); err != nil {
+						t.Fatal(err)
+					}
+					calls[task.Nodes[i].ID] = s
+				}
+			}
+		}
+		for i, c := range r.Calls {
+			got := whole(calls, c.Node)
+			if joined(got.Messages) != want[i].messages || joined(got.System) != "["+want[i].system+"]" || strings.Trim(string(got.Tools), "[]") != strings.Trim(want[i].tools, "[]") {
+				t.Fatalf("call %d: %s %s %s, want %+v", i, joined(got.System), joined(got.Messages), got.Tools, want[i])
+			}
+		}
+	})
+}

@@ -1,0 +1,80 @@
+package chatcalls
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"reflect"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
+)
+
+// Call is the text of a call, as in [trace.Details.Messages] and docs/traces.md.
+type Call struct {
+	API      string          `json:"api"`
+	Extends  string          `json:"extends,omitempty"`
+	Keep     int             `json:"keep,omitempty"`
+	Tools    json.RawMessage `json:"tools,omitempty"`
+	Messages []*Message      `json:"messages,omitempty"`
+	Prompt   string          `json:"prompt,omitempty"`
+	Reply    *Message        `json:"reply,omitempty"`
+}
+
+// Set stores c in n's details.
+func (c Call) Set(p *readerkit.Pass, n *trace.Node) {
+	p.Details(n).Messages, _ = json.Marshal(c) // Read and List have already rejected invalid JSON
+}
+
+// Thread stores each prompt of a conversation as a delta from the previous one.
+type Thread struct {
+	call   string
+	prompt []*Message
+	tools  json.RawMessage
+}
+
+// Add sets the text of n. reply is nil if the format has no responses.
+func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
+	c := Call{API: "chat", Tools: tools, Reply: reply}
+	for c.Keep < min(len(prompt), len(t.prompt)) &&
+		(prompt[c.Keep] == t.prompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prompt[c.Keep])) {
+		c.Keep++
+	}
+	c.Messages = prompt[c.Keep:]
+	if c.Keep > 0 {
+		c.Extends = t.call
+		if bytes.Equal(tools, t.tools) {
+			c.Tools = nil
+		} else if tools == nil {
+			c.Tools = json.RawMessage("[]")
+		}
+	}
+	c.Set(p, n)
+	*t = Thread{n.ID, prompt, tools}
+}
+
+// Header returns the header of a format with text only.
+func Header(format, unit, prompts string) trace.Header {
+	return trace.Header{Format: format, TextOnly: true, Reading: trace.Reading{Unit: unit, Prompts: prompts}}
+}
+
+// OutputLength returns the output length of a request without a response: its token limit, or else the
+// user's setting.
+func OutputLength(p *readerkit.Pass, stated int32, o readerkit.Options) int32 {
+	if stated == 0 && o.OutputTokens == 0 {
+		p.NoteWithAdvice("calls without an output or a token limit, "+giveOutput.Text, giveOutput)
+	}
+	return cmp.Or(stated, int32(o.OutputTokens))
+}
+
+// Limit reads the token limit of a request, 0 if it has none.
+func Limit(v jsonrow.Value) (tokens int32) {
+	for _, name := range []string{"output_length", "max_completion_tokens", "max_tokens", "max_output_tokens"} {
+		tokens = cmp.Or(tokens, v.Opt(name).Count())
+	}
+	return tokens
+}
+
+var giveOutput = advice.On("trace.output_tokens", "which need --output-tokens to run")

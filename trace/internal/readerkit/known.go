@@ -1,0 +1,18 @@
+package readerkit
+
+import "regexp"
+
+// knownFields matches, by format, the fields that it defines and that only look as if a replay needed
+// them: sums, statistics, settings, and counts that repeat what is read.
+var knownFields = map[string]*regexp.Regexp{
+	"aiperf-profile": regexp.MustCompile(`^(metadata\.conversation_id$|metrics\.)`),
+	"dynamo":         regexp.MustCompile(`(^|\.)(request\.input_tokens$|agent_context\.|tool\.)`),
+	"guidellm":       regexp.MustCompile(`^(args|config|metadata|benchmarks)\b`),
+	"mini-swe-agent": regexp.MustCompile(`^(info|(messages\.)?extra)\b`),
+	"swe-agent":      regexp.MustCompile(`^(info|replay_config|environment|history|trajectory)\b`),
+	"tracelab":       regexp.MustCompile(`^(claude_\w+|input_tokens_total|reasoning_output_tokens|tools\..*|timing_events\..*)$`),
+	"tracev2":        regexp.MustCompile(`^(prefix_length|input_tokens_reset|(text|image|audio|video)_tokens)$`),
+	"vllm-bench":     regexp.MustCompile(`^(total_\w+|model_id|spec_decode_\w+|\w+_(input|output|prefix)_len)$`),
+	"vllm-vcr":       regexp.MustCompile(`^(itl_ctx\b|itl_tokens$)`),
+	"weka":           regexp.MustCompile(`(^totals\b|\b(system|tool)_tokens$)`),
+}

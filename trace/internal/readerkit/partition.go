@@ -1,0 +1,44 @@
+package readerkit
+
+import (
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Partition is a column whose value is in the name of a file's folder, as in model=big. Hive, Spark,
+// pandas and DuckDB write tables so, and leave the column out of the files.
+type Partition struct{ Name, Value string }
+
+// hiveNull is the value of a folder that holds the rows without one.
+const hiveNull = "__HIVE_DEFAULT_PARTITION__"
+
+// PartitionsOf returns the columns in the path of a file. They do not depend on the working directory.
+// Of two folders with one name, the inner counts.
+func PartitionsOf(path string) (all []Partition) {
+	whole, err := filepath.Abs(path)
+	if path == "-" || err != nil {
+		return nil
+	}
+	for folder := range strings.SplitSeq(filepath.Dir(whole), string(filepath.Separator)) {
+		name, value, found := strings.Cut(folder, "=")
+		if !found || name == "" {
+			continue
+		}
+		p := Partition{unescaped(name), unescaped(value)}
+		if p.Value == hiveNull {
+			p.Value = ""
+		}
+		all = append(slices.DeleteFunc(all, func(outer Partition) bool { return outer.Name == p.Name }), p)
+	}
+	return all
+}
+
+// unescaped undoes the %2F that stands for a slash, and the like.
+func unescaped(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
+}

@@ -1,0 +1,290 @@
+package readerkit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Look is what a field seems to hold, by its name.
+type Look uint8
+
+const (
+	LikeNothing Look = iota
+	LikeTokens
+	LikeCached
+	LikeReasoning
+	LikeModel
+	LikeSession
+	LikeParts
+
+	// These change the work of a row.
+	LikeRepeats
+	LikeSampling
+	LikeChoices
+	LikeMedia
+	LikeAdapter
+	LikeSalt
+)
+
+func (l Look) String() string {
+	return [...]string{"", "a count of tokens", "a count of cached tokens", "a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
+		"a number of requests", "a sampling rate", "a number of outputs", "images or other media", "an adapter", "a cache salt"}[l]
+}
+
+// Words splits a name such as usage.cachedTokens into its words, in lower case.
+func Words(name string) []string {
+	var spaced strings.Builder
+	var before rune
+	for _, r := range name {
+		if unicode.IsUpper(r) && unicode.IsLower(before) {
+			spaced.WriteByte(' ')
+		}
+		spaced.WriteRune(unicode.ToLower(r))
+		before = r
+	}
+	return strings.FieldsFunc(spaced.String(), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+}
+
+// These match the words of a name, joined by spaces.
+var (
+	likeTokens    = regexp.MustCompile(`(tokens?|toks?)(count)?\b|\b(prompt|input|output|completion|context) ?(len|length)$|\busage( details)? \w+$`)
+	likeCached    = regexp.MustCompile(`(cached|cache ?hit|cache ?read|prefix) ?(input |prompt )?(toks?|tokens?|len|length|blocks)( ?count)?$|^cached$`)
+	likeReasoning = regexp.MustCompile(`reasoning|thinking|thought`)
+	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
+	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
+	// A number of tokens that is a limit, a rate, a price, a time or an id is no count of a call's.
+	noCount = regexp.MustCompile(`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
+		`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
+	// Some counts break down another, which includes them.
+	breakdown = regexp.MustCompile(`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
+)
+
+// LookOf returns what a field seems to hold. A nested field has its whole path as its name.
+func LookOf(name string) Look {
+	words := strings.Join(Words(name), " ")
+	switch work := workLookOf(name); {
+	case work != LikeNothing:
+		return work
+	case strings.HasPrefix(words, "hash ids "): // as in RAGPulse
+		return LikeParts
+	case likeSession.MatchString(words):
+		return LikeSession
+	case likeModel.MatchString(words):
+		return LikeModel
+	case likeCached.MatchString(words):
+		return LikeCached
+	case !likeTokens.MatchString(words) || noCount.MatchString(words) || breakdown.MatchString(words):
+		return LikeNothing
+	case strings.Contains(words, "cache"):
+		return LikeCached
+	case likeReasoning.MatchString(words):
+		return LikeReasoning
+	}
+	return LikeTokens
+}
+
+// Fits reports whether a value, without JSON's quotes, bears out the look of its field's name.
+func (l Look) Fits(value string) bool {
+	const longestName = 200
+	if l.ChangesWork() {
+		return l.changesWork(value)
+	}
+	switch l {
+	case LikeNothing:
+		return false
+	case LikeModel, LikeSession:
+		return value != "" && len(value) <= longestName && value[0] != '{' && value[0] != '[' && !slices.Contains(noNames, value)
+	case LikeParts:
+		return value != "" && value != "[]"
+	}
+	n, err := strconv.ParseUint(strings.TrimSuffix(value, ".0"), 10, 31)
+	return err == nil && (n > 0 || l == LikeCached)
+}
+
+var noNames = strings.Fields(`null NULL None NaN nan NA N/A n/a \N - true false True False`)
+
+// maxModels limits the distinct names of models that are counted.
+const maxModels = 100
+
+// Models counts rows by the name of their model.
+type Models map[string]int
+
+// Add counts a row.
+func (m Models) Add(name string) {
+	if name != "" && (len(m) < maxModels || m[name] > 0) {
+		m[name]++
+	}
+}
+
+// String lists the models, the most frequent first.
+func (m Models) String() string {
+	names := slices.SortedFunc(maps.Keys(m), func(a, b string) int { return cmp.Or(m[b]-m[a], strings.Compare(a, b)) })
+	for i, name := range names {
+		names[i] = fmt.Sprintf("%s (%d)", name, m[name])
+	}
+	return Brief(names, ", ")
+}
+
+// SeveralModels starts the note on a trace that mixes models.
+const SeveralModels = "the rows of several models are taken as one workload: "
+
+// Brief joins names for a message, and cuts the result if it is long.
+func Brief(names []string, separator string) string {
+	const most = 300
+	text := []rune(strings.Join(names, separator))
+	if len(text) > most {
+		text = append(text[:most], '…')
+	}
+	return human.Printable(string(text))
+}
+
+// Unread collects the fields that a format with fixed names skips, although they look as if they
+// would change a result. The zero value is ready.
+type Unread struct {
+	// Known matches the fields that the format defines and that a replay does not need. It may be nil.
+	Known *regexp.Regexp
+	// Sampled says that only some rows are seen, so that their numbers mean nothing.
+	Sampled bool
+
+	fields map[string]*unreadField
+}
+
+type unreadField struct {
+	look    Look
+	fits    bool            // some value did
+	rows    map[string]*int // by each value as it is written, if it looks like a model
+	objects int             // values that were objects
+}
+
+// Limits of the search for unread fields.
+const (
+	maxUnreadFields = 1000
+	maxUnreadDepth  = 4
+)
+
+// InSample reports whether the nth row, from 0, is among those that are searched if all would cost too much.
+func InSample(n int) bool { return n < 256 || n%61 == 0 }
+
+// See notes a skipped field. value is JSON, or the text of a table's cell.
+func (u *Unread) See(name string, value []byte) {
+	f := u.fields[name]
+	if f == nil {
+		if len(u.fields) == maxUnreadFields {
+			return
+		}
+		f = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
+	}
+	switch {
+	case f.objects < 0 || len(value) == 0:
+	case value[0] == '{':
+		f.objects++
+		if InSample(f.objects-1) && strings.Count(name, ".") < maxUnreadDepth {
+			u.Sampled = u.Sampled || f.objects > 256
+			for key, inner := range gjson.ParseBytes(value).ForEach {
+				u.See(name+"."+key.Str, []byte(inner.Raw))
+			}
+		}
+	case f.look == LikeNothing || f.fits:
+	case f.look == LikeModel:
+		f.countModel(value)
+	default:
+		f.fits = f.look.Fits(strings.Trim(string(value), `"`))
+	}
+}
+
+// countModel counts a row. A value that was seen before costs one lookup and no memory.
+func (f *unreadField) countModel(value []byte) {
+	if n := f.rows[string(value)]; n != nil {
+		*n++
+	} else if len(f.rows) < maxModels && f.look.Fits(strings.Trim(string(value), `"`)) {
+		f.rows[string(value)] = new(1)
+	}
+}
+
+func (f *unreadField) models() Models {
+	m := Models{}
+	for value, n := range f.rows {
+		m[strings.Trim(value, `"`)] += *n
+	}
+	return m
+}
+
+// plainTotal matches the sum of prompt and output.
+var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
+
+func (u *Unread) add(name string) *unreadField {
+	f := &unreadField{look: LookOf(name), rows: map[string]*int{}}
+	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
+		f = &unreadField{objects: -1}
+	}
+	if u.fields == nil {
+		u.fields = map[string]*unreadField{}
+	}
+	u.fields[name] = f
+	return f
+}
+
+// Notes returns the doubts about a trace of a format. A field with one model throughout raises none.
+// pick says how to read the rows of one model.
+func (u *Unread) Notes(format, pick string) (notes []trace.Note) {
+	var fields, work []string
+	sampled := false
+	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
+		f := u.fields[name]
+		switch models := f.models(); {
+		case f.fits && f.look.ChangesWork():
+			work = append(work, fmt.Sprintf("%s looks like %v", name, f.look))
+			sampled = sampled || f.look == LikeSampling
+		case f.fits:
+			fields = append(fields, fmt.Sprintf("%s looks like %v", name, f.look))
+		case len(models) > 1 && notes == nil && u.Sampled:
+			notes = []trace.Note{{Text: SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pick}}
+		case len(models) > 1 && notes == nil:
+			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pick}}
+		}
+	}
+	if fields != nil {
+		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(fields, ", "))
+		notes = append(notes, trace.Note{Text: text})
+	}
+	if work != nil {
+		notes = append(notes, WorkNote(work, sampled))
+	}
+	return notes
+}
+
+// Names lists the skipped fields at the top of the rows.
+func (u *Unread) Names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.fields)), func(name string) bool {
+		parent, _, nested := strings.Cut(name, ".")
+		return nested && u.fields[parent] != nil
+	})
+}
+
+// NoteNotRead adds the columns of a log that were not read to its report, once all are known.
+func NoteNotRead(r *trace.Report, names []string) {
+	for _, name := range names {
+		r.NotRead = append(r.NotRead, human.Printable(name))
+	}
+	if r.NotRead != nil {
+		note := "not read: " + Brief(names, ", ")
+		r.AddNote(trace.Note{Text: note, Minor: true})
+	}
+}
+
+// How to read the rows of one model, in a request log and in other formats.
+const (
+	PickModel    = "--only-model picks one"
+	SplitByModel = "give each model a trace of its own"
+)

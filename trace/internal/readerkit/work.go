@@ -1,0 +1,70 @@
+package readerkit
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// workLooks match the words of the names of fields that change the work of a row, and that no reader models.
+// The first matches a whole path, and the others its last name.
+var workLooks = []struct {
+	look Look
+	name *regexp.Regexp
+}{
+	{LikeRepeats, regexp.MustCompile(`^(count|cnt|item ?count|(n|num) (requests|calls)|(call|row|event) count|occurrences|multiplicity|weight)$`)},
+	{LikeSampling, regexp.MustCompile(`^((trace|log|head) )?(sample|sampling) ?(rate|ratio|weight|interval|factor|fraction|probability)$`)},
+	{LikeChoices, regexp.MustCompile(`^(n|best ?of|(n|num) (choices|completions|beams|return sequences)|(choice|choices|candidate) count|beam width)$`)},
+	{LikeMedia, regexp.MustCompile(`^((n|num|number of|has|input) )?(images?|videos?|audios?)( (count|urls?|frames|seconds|inputs?))?$`)},
+	{LikeAdapter, regexp.MustCompile(`^(lora|adapter|lora adapter)( (name|id|path|request))?$`)},
+	{LikeSalt, regexp.MustCompile(`^cache ?salt$`)},
+}
+
+// workLookOf returns how a field seems to change the work of its row, or [LikeNothing].
+func workLookOf(name string) Look {
+	words := func(name string) string { return strings.Join(Words(name), " ") }
+	if strings.HasSuffix(words(name), "request choice count") { // OpenTelemetry's gen_ai.request.choice.count
+		return LikeChoices
+	}
+	last := words(name[strings.LastIndexByte(name, '.')+1:])
+	for _, w := range workLooks {
+		isTopLevel := last == words(name)
+		// A nested count counts something else, a nested rate may be that of audio, and "image" may be a container's.
+		needsTopLevel := w.look == LikeRepeats || w.look == LikeSampling || last == "image" || last == "audio"
+		if w.name.MatchString(last) && (isTopLevel || !needsTopLevel) {
+			return w.look
+		}
+	}
+	return LikeNothing
+}
+
+// ChangesWork reports whether a field of this look makes a row other work than one text request with its counts.
+func (l Look) ChangesWork() bool { return l >= LikeRepeats }
+
+// changesWork reports whether a value of such a field does so.
+func (l Look) changesWork(value string) bool {
+	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
+	switch l {
+	case LikeRepeats, LikeChoices:
+		return err == nil && n > 1
+	case LikeSampling:
+		return err == nil && n > 0 && n != 1 && value != "100%"
+	}
+	isNone := slices.Contains([]string{"", "[]", "{}", "null", "none", "nan", "na", "n/a", `\n`, "-", "false", "no", "base"}, strings.ToLower(value))
+	return !isNone && (err != nil || n > 0)
+}
+
+// WorkNote words the doubt about fields that change the work. Each of doubts says what one looks like.
+func WorkNote(doubts []string, sampled bool) trace.Note {
+	text := Brief(doubts, ", ") + ", which is not modelled: "
+	if sampled {
+		return trace.Note{Text: text + "each row runs once, " + multiplyLoad.Text, Advice: multiplyLoad}
+	}
+	return trace.Note{Text: text + "each row runs as one text request with its counts, so the real load may differ"}
+}
+
+var multiplyLoad = advice.On("arrival.scale", "so multiply the load with --scale")
