@@ -75,7 +75,7 @@ func scales(pools []*pool, key string) bool {
 
 // yieldAutoscaler takes back the autoscaler of a deployment's files, if a key that the user has assigned
 // fixes the size of its pool or names another policy.
-func (s servers) yieldAutoscaler(assigned string) {
+func (s serverKeySync) yieldAutoscaler(assigned string) {
 	i := slices.IndexFunc(poolRoles, func(role string) bool {
 		return assigned == poolKey(role, countKey) || assigned == poolKey(role, scalingKey)
 	})
@@ -93,7 +93,7 @@ func (s servers) yieldAutoscaler(assigned string) {
 }
 
 // forgetAutoscaler drops the notes on an autoscaler in a section that a search has cleared.
-func (s servers) forgetAutoscaler(section string) {
+func (s serverKeySync) forgetAutoscaler(section string) {
 	if s.command == nil || section != "cluster.scaling" {
 		return
 	}

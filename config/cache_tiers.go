@@ -49,7 +49,7 @@ func (c *Config) keepHostRates(derived []string) {
 
 // resizeHostCache makes a host cache that the user's servers have for each GPU follow the GPUs of an instance,
 // after a key was assigned that may change them. Pools share one size, which is the prefill pool's.
-func (s servers) resizeHostCache(assigned string) {
+func (s serverKeySync) resizeHostCache(assigned string) {
 	sizes := []string{tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel}
 	_, _, common := tunable.Split(assigned)
 	if s.fleet == nil || !slices.Contains(sizes, common) {

@@ -73,11 +73,11 @@ type storedServers struct {
 }
 
 // stored returns what a file keeps of the servers, or nil.
-func (s servers) stored() *rundir.ServerCommand {
+func (s serverKeySync) stored() *rundir.ServerCommand {
 	record := s.record()
 	if record != nil && s.Engine != "" {
 		facts := s.serverFacts
-		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Where(s.command.Keys, s.isOverridden)))
+		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Filter(s.command.Keys, s.isOverridden)))
 
 		notes := slices.Concat(slices.Collect(maps.Values(record.Notes))...)
 		facts.AdviceByNote = maps.Clone(facts.AdviceByNote)
@@ -88,7 +88,7 @@ func (s servers) stored() *rundir.ServerCommand {
 	return record
 }
 
-// restore is the inverse of [servers.stored].
+// restore is the inverse of [serverKeySync.stored].
 func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
 	var stored storedServers
 	if record != nil && record.Servers != nil {
@@ -100,15 +100,15 @@ func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
 	return err
 }
 
-// servers keeps the keys of a configuration in step with the user's own servers. It sets the keys
+// serverKeySync keeps the keys of a configuration in step with the user's own servers. It sets the keys
 // that their text stands for, takes them back when an argument overrides them, and reports where the
 // run differs from that text.
-type servers struct {
+type serverKeySync struct {
 	*serverText
 	c *Config
 }
 
-func (c *Config) servers() servers { return servers{&c.serverText, c} }
+func (c *Config) servers() serverKeySync { return serverKeySync{&c.serverText, c} }
 
 // ServedName returns the name under which the server of [Base.Fleet] offers its model, or "".
 func (c *Config) ServedName() string {
@@ -123,7 +123,7 @@ func (b *Base) Fleet() *fleetcmd.Fleet { return b.c.serverText.fleet }
 
 // apply sets the keys that a server's command line or a deployment stands for. It runs before
 // the other arguments, which override it.
-func (s servers) apply(given *Sources) error {
+func (s serverKeySync) apply(given *Sources) error {
 	switch deployed := len(given.Deployments) > 0; {
 	case deployed && given.ServerCommand != "":
 		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).Because("both describe the servers").
@@ -148,7 +148,7 @@ func afterFlag(flag string, err error) error {
 	return fmt.Errorf("%s: %w", flag, err)
 }
 
-func (s servers) applyCommand(given *Sources) error {
+func (s serverKeySync) applyCommand(given *Sources) error {
 	fleet, err := fleetcmd.ParseFleet(given.ServerCommand, readFile)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (c *Config) takes(key, engine string) bool {
 
 // undo takes back the keys that the server command of an earlier run set, since a new
 // command replaces it.
-func (s servers) undo() {
+func (s serverKeySync) undo() {
 	if s.command == nil {
 		return
 	}
@@ -207,7 +207,7 @@ func (s servers) undo() {
 
 // record returns the server command for run.json, without the keys that other arguments have
 // overridden since, or nil.
-func (s servers) record() *rundir.ServerCommand {
+func (s serverKeySync) record() *rundir.ServerCommand {
 	if s.command == nil {
 		return nil
 	}
@@ -220,7 +220,7 @@ func (s servers) record() *rundir.ServerCommand {
 	return &record
 }
 
-func (s servers) isOverridden(key string) bool {
+func (s serverKeySync) isOverridden(key string) bool {
 	_, exists := keys.Lookup(s.c, key)
 	o, written := s.c.reading.Written(key)
 	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, o.Kind)
@@ -228,7 +228,7 @@ func (s servers) isOverridden(key string) bool {
 
 // yieldTo takes back or adjusts the servers' keys that an assigned key contradicts. With inPools, these include
 // the values of single pools, so that the assignment reaches all.
-func (s servers) yieldTo(assigned string, inPools bool) {
+func (s serverKeySync) yieldTo(assigned string, inPools bool) {
 	if assigned == countKey && s.origin == keys.Described { // [Config.applyDescriptions] decides on the pools
 		return
 	}
@@ -254,7 +254,7 @@ func (s servers) yieldTo(assigned string, inPools bool) {
 
 // blameUnreadFlags adds to a lack of memory all flags of the server command that the run does not model, since
 // any of them may save memory on the real server.
-func (s servers) blameUnreadFlags(err error) error {
+func (s serverKeySync) blameUnreadFlags(err error) error {
 	if !lacksMemory(err) || s.command == nil {
 		return err
 	}
@@ -276,7 +276,7 @@ func (s servers) blameUnreadFlags(err error) error {
 }
 
 // unmodelled lists the flags that set no key. Where only the value is unknown, it says which one runs instead.
-func (s servers) unmodelled(pools []*pool) []string {
+func (s serverKeySync) unmodelled(pools []*pool) []string {
 	names := slices.Clone(s.command.Unmodelled)
 	for _, written := range cmp.Or(s.fleet, &fleetcmd.Fleet{}).Pools {
 		command := written.Command()
@@ -295,14 +295,14 @@ func (s servers) unmodelled(pools []*pool) []string {
 }
 
 // hasAdapters reports whether the servers run LoRA adapters: by vLLM's flag, by either of SGLang's, or by TensorRT-LLM's option.
-func (s servers) hasAdapters() bool {
+func (s serverKeySync) hasAdapters() bool {
 	return s.command != nil && slices.ContainsFunc(s.command.Unmodelled, func(name string) bool {
 		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")
 	})
 }
 
 // findings returns the ways in which the run differs from the server command.
-func (s servers) findings(pools []*pool) (found metrics.Findings) {
+func (s serverKeySync) findings(pools []*pool) (found metrics.Findings) {
 	if s.command == nil {
 		return nil
 	}
@@ -355,7 +355,7 @@ func (s servers) findings(pools []*pool) (found metrics.Findings) {
 }
 
 // countSearched reports whether a search chose the number of instances, and not the user.
-func (s servers) countSearched() bool {
+func (s serverKeySync) countSearched() bool {
 	return slices.ContainsFunc(s.c.reading.Overrides(), func(key string) bool {
 		o, _ := s.c.reading.Written(key)
 		return strings.HasSuffix(key, ".num_instances") && o.Kind == keys.Searched

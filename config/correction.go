@@ -120,9 +120,9 @@ func (c *Config) correctionPaths() map[string]string {
 }
 
 // readCorrection returns the description in one of the [Config.correctionPaths].
-func (c *Config) readCorrection(path string) *description {
+func (c *Config) readCorrection(path string) *reportedSettings {
 	var stored storedDescription
-	d := &description{name: filepath.Base(path)}
+	d := &reportedSettings{name: filepath.Base(path)}
 	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
 	err = cmp.Or(err, d.text.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
@@ -134,7 +134,7 @@ func (c *Config) readCorrection(path string) *description {
 		damaged := usererr.New("the description of the servers in %s is invalid (%w)", path, err).
 			Remedy("Write the file again with reprise fit.")
 		c.reading.Check(&setting.Error{Field: "latency.path", Cause: damaged})
-		return &description{}
+		return &reportedSettings{}
 	}
 	d.keys = stored.Keys
 	return d
@@ -145,15 +145,15 @@ var ofCheckpoint = []string{tunable.Model, checkpointKey, tunable.Weights, "late
 
 // bearingOf returns the part of a correction's description that holds beside the other inputs. It applies wherever
 // the factor does, and another model gets only its GPU. A command replaces its flags, also by silence.
-func (c *Config) bearingOf(d *description, section string, hasCommand bool) *description {
+func (c *Config) bearingOf(d *reportedSettings, section string, hasCommand bool) *reportedSettings {
 	measured := gjson.ParseBytes(d.keys[tunable.Model]).Str
 	named := cmp.Or(c.stated(section+tunable.Model), c.Latency.ModelName, measured)
 	sameShape, sameCheckpoint := c.relates(measured, named)
-	report := cmp.Or(c.described.report, &description{})
+	report := cmp.Or(c.described.report, &reportedSettings{})
 	isReplaced := func(key string) bool {
 		return withinAny(key, report.reportedKeys...) || !sameCheckpoint && slices.Contains(ofCheckpoint, key)
 	}
-	part := &description{name: d.name, keys: maps.Clone(d.keys)}
+	part := &reportedSettings{name: d.name, keys: maps.Clone(d.keys)}
 	maps.DeleteFunc(part.keys, func(key string, _ json.RawMessage) bool {
 		switch common := inCommon(key); {
 		case common == tunable.GPU:
@@ -199,7 +199,7 @@ func (c *Config) statedDrafts() (method string, tokens int) {
 
 // adaptAcceptance fits the acceptance rates in a part of a description to the stated drafts. They do not hold for
 // another method, and further draft tokens get the last rate.
-func (c *Config) adaptAcceptance(part, whole *description) {
+func (c *Config) adaptAcceptance(part, whole *reportedSettings) {
 	method, tokens := c.statedDrafts()
 	for key, value := range part.keys {
 		var rates []float64

@@ -89,7 +89,7 @@ func commonKey(role, key string) string {
 
 // changedBy reports whether the servers or the router would have to be started otherwise for a key, which is
 // set or among some more.
-func (s servers) changedBy(path string, more map[string]json.RawMessage) bool {
+func (s serverKeySync) changedBy(path string, more map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
 		key, command := commonKey(p.Role, path), p.Command()
 		section := optionalSection(key)
@@ -120,7 +120,7 @@ func (s servers) changedBy(path string, more map[string]json.RawMessage) bool {
 // showsRouter reports whether the fleet's text says how requests reach the servers of a pool. A single
 // command does not, unless it balances its own ranks. Nor do a deployment's files without a router, which often
 // lives in other files.
-func (s servers) showsRouter(p servercmd.Pool) bool {
+func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
 	if s.c.Cluster.Router.Mode == routing.Program {
 		return false
 	}
@@ -135,7 +135,7 @@ func (s servers) showsRouter(p servercmd.Pool) bool {
 }
 
 // leavesOpen reports whether a command has something for a key that could not be read.
-func (s servers) leavesOpen(command *servercmd.Command, key string) bool {
+func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
 	var open []string
 	for _, g := range command.Gaps() {
 		open = append(open, g.Key)

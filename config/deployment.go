@@ -31,7 +31,7 @@ func (b *Base) Deployment() *manifest.Deployment { return b.c.serverText.deploym
 var mappingLine = regexp.MustCompile(`(?m)^[\w.-]+:(\s|$)|\A\s*\{`)
 
 // applyDeployment sets the keys that manifests, compose files, a script or an engine's log stand for.
-func (s servers) applyDeployment(given *Sources) error {
+func (s serverKeySync) applyDeployment(given *Sources) error {
 	var files []manifest.File
 	for _, path := range given.Deployments {
 		if enginelog.Is(input.Peek(path)) {
@@ -63,8 +63,8 @@ func (s servers) applyDeployment(given *Sources) error {
 	return s.readDeployment(given, d)
 }
 
-// readDeployment is [servers.applyDeployment] for files that have been parsed.
-func (s servers) readDeployment(given *Sources, d *manifest.Deployment) error {
+// readDeployment is [serverKeySync.applyDeployment] for files that have been parsed.
+func (s serverKeySync) readDeployment(given *Sources, d *manifest.Deployment) error {
 	r := s.newFleetReader(given, deploymentFlag, &d.Fleet)
 	r.where = d.Where
 	if !r.final.wrote("latency.model") { // one that the user chose may need neither

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// description is what a correction or a report says of its servers. It is never modified.
-type description struct {
+// reportedSettings is what a correction or a report says of its servers. It is never modified.
+type reportedSettings struct {
 	name string
 	keys map[string]json.RawMessage
 	text serverText
@@ -36,10 +36,10 @@ type description struct {
 //
 // The later inputs name them and decide whether they apply, so they fill in what those have left open.
 type descriptions struct {
-	report     *description
-	correction *description  // it stays if latency.path is taken away, as for a new fit
-	drafts     *loggedDrafts // of a log, also if that is the deployment
-	appliedFor string        // what their keys depended on
+	report     *reportedSettings
+	correction *reportedSettings // it stays if latency.path is taken away, as for a new fit
+	drafts     *loggedDrafts     // of a log, also if that is the deployment
+	appliedFor string            // what their keys depended on
 }
 
 // applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
@@ -109,7 +109,7 @@ func (c *Config) retractDescriptions() {
 }
 
 // supply sets those keys of a description that are open and of use. section is "", or that of a pool with a dot.
-func (c *Config) supply(d *description, section string) {
+func (c *Config) supply(d *reportedSettings, section string) {
 	leaves := (&Base{c}).Leaves()
 	if c.earlier != nil && c.states(tunable.Model) { // a run.json does not say which defaults were chosen, but its layout stands
 		for _, key := range []string{
@@ -150,7 +150,7 @@ func (c *Config) supply(d *description, section string) {
 
 // borrow takes from a description what is not yet known of the servers, and counts its keys as theirs. The command
 // of a correction replaces that of a report, which lacks the unmodelled flags.
-func (s servers) borrow(from *serverText, supplied []string) {
+func (s serverKeySync) borrow(from *serverText, supplied []string) {
 	record := *cmp.Or(s.command, &rundir.ServerCommand{})
 	supplied = sortedSet(slices.Concat(record.Keys, supplied))
 	if s.command == nil {
@@ -174,13 +174,13 @@ func inCommon(key string) string {
 	return commonKey(servercmd.Prefill, commonKey(servercmd.Decode, key))
 }
 
-func (d *description) hasPools() bool {
+func (d *reportedSettings) hasPools() bool {
 	return d != nil && d.keys[poolKey(servercmd.Decode, countKey)] != nil
 }
 
 // inPools returns the description for a fleet that may have prefill and decode pools, or that has not. The latter
 // gets the servers that decode.
-func (d *description) inPools(paired bool) *description {
+func (d *reportedSettings) inPools(paired bool) *reportedSettings {
 	if paired || !d.hasPools() {
 		return d
 	}

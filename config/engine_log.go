@@ -24,7 +24,7 @@ const checkpointKey = "latency.checkpoint_bytes"
 var countServers = advice.On(countKey, "give their number with --instances")
 
 // applyLog sets the keys that an engine's log stands for, with the rank of a command.
-func (s servers) applyLog(given *Sources, path string) error {
+func (s serverKeySync) applyLog(given *Sources, path string) error {
 	if len(given.Deployments) > 1 || given.Workload != "" {
 		return usererr.Conflict("an engine's log", "another file or --workload").Because("it describes its server alone").
 			Remedy("Give only the log, or only the other files.")
@@ -57,9 +57,9 @@ func (s servers) applyLog(given *Sources, path string) error {
 
 // describeLog reads a log, which does not name its GPU. That is the one of a correction with about the same cache,
 // and otherwise the user's.
-func (c *Config) describeLog(report *serverinfo.Report) (*description, error) {
+func (c *Config) describeLog(report *serverinfo.Report) (*reportedSettings, error) {
 	const apart = 0.05 // the cache differs between a cold and a warm start
-	on := func(gpu string) (*description, error) {
+	on := func(gpu string) (*reportedSettings, error) {
 		user := (&Base{c}).copy().c
 		user.Latency.GPU = gpu
 		d, alone, err := user.readReport(report)
@@ -80,7 +80,7 @@ func (c *Config) describeLog(report *serverinfo.Report) (*description, error) {
 }
 
 // noteLog names what the run does not take from a log.
-func (r *fleetReader) noteLog(report *serverinfo.Report, d *description) {
+func (r *fleetReader) noteLog(report *serverinfo.Report, d *reportedSettings) {
 	log := report.Log
 	for _, note := range report.LeftOut() {
 		r.remark("", "%s", note)

@@ -12,7 +12,7 @@ import (
 
 // facts returns what is known of the servers of a pool with a job, beyond their keys. A version holds only with
 // its own rules.
-func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
+func (s serverKeySync) facts(job metrics.Pool) (f deploy.Facts) {
 	f.Cache = s.Cache
 	f.Version = s.Version
 	if command := s.commandFor(job); command != nil {
@@ -26,7 +26,7 @@ func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
 	return f
 }
 
-func (s servers) behaviour(job metrics.Pool) (b deploy.Behaviour) {
+func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 	command := s.commandFor(job)
 	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
 	hasOptions := command != nil && command.UnreadOptions()
@@ -48,7 +48,7 @@ func (s servers) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 }
 
 // commandFor returns the user's command for a pool with a job, or nil if its engine has none.
-func (s servers) commandFor(job metrics.Pool) *servercmd.Command {
+func (s serverKeySync) commandFor(job metrics.Pool) *servercmd.Command {
 	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.c.Engine.Backend {
 		return nil
 	}

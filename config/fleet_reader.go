@@ -47,7 +47,7 @@ type fleetReader struct {
 	sharesAutoscaler bool // otherwise each pool has its own
 }
 
-func (s servers) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
+func (s serverKeySync) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
 	s.undo()
 	final := new(keys.Copy(*s.c))
 	final.reading = s.c.reading.Fork(final)

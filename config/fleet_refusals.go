@@ -8,7 +8,7 @@ import (
 
 // refusals says why the user's own servers would not start, for reasons that no key holds. A container
 // counts only while the run's instances need all the GPUs of its command.
-func (s servers) refusals(pools []*pool) (found metrics.Findings) {
+func (s serverKeySync) refusals(pools []*pool) (found metrics.Findings) {
 	if s.fleet == nil || len(s.fleet.Pools) != len(pools) {
 		return nil
 	}

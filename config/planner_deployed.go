@@ -122,7 +122,7 @@ func (c *Config) plannerWithConstantPredictor() string {
 // dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason. The fleet is then fixed,
 // unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
-	plannerKeys := lists.Where(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
+	plannerKeys := lists.Filter(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
 	for _, key := range plannerKeys {
 		c.reading.Forget(key)
 		c.reset(key)
@@ -139,7 +139,7 @@ func (c *Config) dropPlanner(reason string) {
 
 	// The points of a sweep share the record.
 	record := *c.serverText.command
-	record.Keys = lists.Where(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
+	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
 	record.Notes = maps.Clone(record.Notes)
 	for key := range record.Notes {
 		if isAutoscalerNote(key) {

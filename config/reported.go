@@ -169,7 +169,7 @@ func (p *pool) value(key string) string {
 }
 
 // readReport returns what a report says of its servers, and their configuration alone.
-func (c *Config) readReport(report *serverinfo.Report) (*description, *Config, error) {
+func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Config, error) {
 	r, err := c.newReportReader(report)
 	if err != nil {
 		return nil, nil, err
@@ -179,7 +179,7 @@ func (c *Config) readReport(report *serverinfo.Report) (*description, *Config, e
 		return nil, nil, err
 	}
 	alone = r.withoutDefaults(alone)
-	d := &description{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, reportedKeys: r.reportedKeys}
+	d := &reportedSettings{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, reportedKeys: r.reportedKeys}
 	// Only the page with all arguments tells of both.
 	isExcerpt := r.Log != nil && !r.HasCommand()
 	d.whole = r.Engine != "" && !isExcerpt &&
@@ -251,7 +251,7 @@ func cacheOf(r *serverinfo.Report, m *deploy.Deployment) (blocks int, size func(
 
 // observeCache takes the KV cache of a report as that of some resolved servers. The silence of a command means the
 // default share.
-func (d *description) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
+func (d *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	m := pools[0].deployment()
 	blocks, size := cacheOf(r, m)

@@ -30,7 +30,7 @@ func (r *fleetReader) noteRouter(mode string) {
 
 // kvEventFindings warns if the simulated KV router goes by events that Dynamo's workers do not publish. Up to
 // Dynamo 1.0, those of vLLM published them by default (create_kv_events_config; its pull request 7591).
-func (s servers) kvEventFindings(pools []*pool) (findings metrics.Findings) {
+func (s serverKeySync) kvEventFindings(pools []*pool) (findings metrics.Findings) {
 	if s.fleet == nil || s.fleet.Router.IgnoresKVEvents() || !slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
 		return nil
 	}

@@ -122,7 +122,7 @@ func (d *Ideal) balance() string {
 	if d.NeededGPUHours == 0 {
 		return ""
 	}
-	missed := len(lists.Where(d.Windows, func(w Window) bool { return w.Missed }))
+	missed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
 	if d.Configured != nil {
 		reason = human.Sentence(judge.Of(d.Configured).Judge(d.Attain).Reason())

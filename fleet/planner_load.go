@@ -45,7 +45,7 @@ func (m *movingMean) value() float64 { return max(m.sum, 0) / float64(max(len(m.
 
 func (p *plannedPool) observe(pool *Pool) {
 	p.Pool = pool
-	p.ready = lists.Where(pool.Instances, func(in Instance) bool { return in.State == Ready })
+	p.ready = lists.Filter(pool.Instances, func(in Instance) bool { return in.State == Ready })
 	for _, in := range p.ready {
 		p.prompt.add(float64(in.Pass.PrefillNew) / float64(max(in.Pass.PrefillSeqs, 1)))
 		p.mix.add(float64(in.Pass.PrefillNew))

@@ -405,5 +405,5 @@ func (p *Pool) unmarkGrowing(l *Lease, n int32) {
 
 // common returns the length of the common prefix of a and b.
 func common(a, b []uint64) int32 {
-	return int32(lists.Common(a, b))
+	return int32(lists.CommonPrefixLen(a, b))
 }

@@ -121,7 +121,7 @@ func (s *Settings) Front(m Model) float64 {
 
 // unusedKey is the message for a key that the latency model does not use.
 func (s Settings) unusedKey(key string) *usererr.Error {
-	users := lists.Where(Names(), func(name string) bool { return slices.Contains(kinds[name].Keys, key) })
+	users := lists.Filter(Names(), func(name string) bool { return slices.Contains(kinds[name].Keys, key) })
 	unused := usererr.New("%s does not apply to the latency model %s", usererr.This, s.Model)
 	lacksHardware := s.Model == Defaults().Model && s.GPU == "" && s.ModelName == ""
 

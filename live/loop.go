@@ -48,7 +48,7 @@ type loop struct {
 	program     *policy.Process       // nil unless a policy program routes
 	programErr  error                 // the program's failure, which has stopped the run
 	prioritizes bool                  // the program sets the calls' priorities
-	held        map[int32]*activeCall // calls that the router holds back in the client, by row
+	heldCalls   map[int32]*activeCall // calls that the router holds back in the client, by row
 	watchdog    policy.Watchdog       // ends a run that only the router's timer keeps alive
 	routingMs   float64               // time spent in the router
 

@@ -30,7 +30,7 @@ func (l *loop) route(f *activeCall) {
 		l.abandon(f)
 	case held:
 		f.heldSinceMs = l.clock.now()
-		l.held[f.row] = f
+		l.heldCalls[f.row] = f
 	default:
 		l.dispatch(f, c)
 	}
@@ -38,7 +38,7 @@ func (l *loop) route(f *activeCall) {
 
 // releaseMs returns when the router wants to release calls, or +Inf.
 func (l *loop) releaseMs() float64 {
-	if len(l.held) == 0 {
+	if len(l.heldCalls) == 0 {
 		return math.Inf(1)
 	}
 	return l.targets.scheduler.NextMs()
@@ -54,8 +54,8 @@ func (l *loop) releaseHeld() {
 	choices, err := l.targets.scheduler.Release(l.targets, askedMs)
 	l.routingMs += l.clock.now() - askedMs
 	for _, c := range choices {
-		f := l.held[c.Row]
-		delete(l.held, c.Row)
+		f := l.heldCalls[c.Row]
+		delete(l.heldCalls, c.Row)
 		f.heldMs = max(0, dueMs-f.heldSinceMs)
 		if f.decision != nil {
 			f.decision.Queue = &routing.Wait{EnteredMs: f.heldSinceMs, ReleasedMs: f.heldSinceMs + f.heldMs}
@@ -69,16 +69,16 @@ func (l *loop) releaseHeld() {
 
 // stalled returns the number of held calls if nothing else is open or still to come, and otherwise 0.
 func (l *loop) stalled() int {
-	if len(l.held) < l.open || !math.IsInf(l.driver.Next(), 1) {
+	if len(l.heldCalls) < l.open || !math.IsInf(l.driver.Next(), 1) {
 		return 0
 	}
-	return len(l.held)
+	return len(l.heldCalls)
 }
 
 // checkDeadEnd stops a run that can never go on: only held calls are left, and the router has set no timer.
 func (l *loop) checkDeadEnd() {
-	if len(l.held) > 0 && l.stalled() > 0 && math.IsInf(l.releaseMs(), 1) {
-		l.routerFailed(policy.DeadEnd(len(l.held)))
+	if len(l.heldCalls) > 0 && l.stalled() > 0 && math.IsInf(l.releaseMs(), 1) {
+		l.routerFailed(policy.DeadEnd(len(l.heldCalls)))
 	}
 }
 
@@ -118,12 +118,12 @@ func (l *loop) routerFailed(err error) {
 
 // abandonHeld ends the held calls of a run that has been stopped.
 func (l *loop) abandonHeld() {
-	for _, row := range slices.Sorted(maps.Keys(l.held)) {
-		f := l.held[row]
+	for _, row := range slices.Sorted(maps.Keys(l.heldCalls)) {
+		f := l.heldCalls[row]
 		f.heldMs = l.clock.now() - f.heldSinceMs
 		l.abandon(f)
 	}
-	clear(l.held)
+	clear(l.heldCalls)
 }
 
 // abandon ends a call that was never sent, as unfinished.

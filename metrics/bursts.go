@@ -53,7 +53,7 @@ func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *
 	case passes > 1:
 		r.Tokens(first+int(passes-1)*int(stride), 1)
 		if passes > 2 {
-			r.addRun(run{from: first + int(stride), n: passes - 2, stride: stride})
+			r.addRun(tokenRun{from: first + int(stride), n: passes - 2, stride: stride})
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (r *Row) settleAll(s Status, atMs float64, log *PassLog, gaps *Gaps, keepTo
 		if n.stride > 1 && s == Completed && r.OutputTokens > 1 && !keepTokens {
 			r.resolveStrided(n, log, gaps)
 		} else {
-			n.each(func(n run) { r.settle(n, s, atMs, log, gaps, keepTokens) })
+			n.each(func(n tokenRun) { r.settle(n, s, atMs, log, gaps, keepTokens) })
 		}
 	}
 	if r.run.n > 0 {
@@ -41,7 +41,7 @@ func (r *Row) settleAll(s Status, atMs float64, log *PassLog, gaps *Gaps, keepTo
 		log.Unpin(r.first)
 		r.pinned = false
 	}
-	r.run, r.runs = run{}, nil
+	r.run, r.runs = tokenRun{}, nil
 }
 
 // EndAt closes the row at atMs with explicit token times, for callers without a pass log. The times
@@ -75,7 +75,7 @@ func (r *Row) EndAt(s Status, reason string, atMs float64, tokenMs []float64, ga
 }
 
 // settle resolves the delivered tokens of a run.
-func (r *Row) settle(n run, s Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
+func (r *Row) settle(n tokenRun, s Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
 	if s != Completed {
 		log.uncount(n)
 		for n.n > 0 && log.End(n.from+int(n.n)-1) > atMs {
@@ -88,7 +88,7 @@ func (r *Row) settle(n run, s Status, atMs float64, log *PassLog, gaps *Gaps, ke
 }
 
 // resolve adds one run of tokens to the row's times.
-func (r *Row) resolve(n run, s Status, log *PassLog, gaps *Gaps, keepTokens bool) {
+func (r *Row) resolve(n tokenRun, s Status, log *PassLog, gaps *Gaps, keepTokens bool) {
 	from := log.End(n.from)
 	r.Loss.close(from)
 	switch {
@@ -113,7 +113,7 @@ func (r *Row) resolve(n run, s Status, log *PassLog, gaps *Gaps, keepTokens bool
 }
 
 // resolveStrided is [Row.resolve] for the tokens of a strided run, of a completed row that has had two.
-func (r *Row) resolveStrided(n run, log *PassLog, gaps *Gaps) {
+func (r *Row) resolveStrided(n tokenRun, log *PassLog, gaps *Gaps) {
 	r.Loss.close(log.End(n.from))
 	if gaps != nil {
 		gaps.addStrided(r.LastMs, n, log)

@@ -45,7 +45,7 @@ func (g *Gaps) AddAt(gapMs, atMs float64) {
 
 // addStrided is [Gaps.AddAt] for the gap before each token of a strided run. It takes the time of the token
 // before them.
-func (g *Gaps) addStrided(lastMs float64, tokens run, log *PassLog) {
+func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
 	at, n := len(g.values), int(tokens.n)
 	g.values = slices.Grow(g.values, n)[:at+n]
 	g.endsMs = slices.Grow(g.endsMs, n)[:at+n]

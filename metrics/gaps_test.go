@@ -29,7 +29,7 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 			for _, ms := range ends {
 				log.Extend([]float64{ms, ms + 0.5}, 0)
 			}
-			g.addStrided(100, run{from: 1, n: 5, stride: 2}, log)
+			g.addStrided(100, tokenRun{from: 1, n: 5, stride: 2}, log)
 		},
 	} {
 		var g Gaps
@@ -196,7 +196,7 @@ func TestTokensOfOneStrideAreJoinedAndKeepTheirTimes(t *testing.T) {
 		for _, pass := range passes {
 			r.Burst(pass, 1, 0, 0, log, false)
 		}
-		expect.Equal(t, "runs", r.runs[2:], []run{{from: 4, n: 3, stride: 2}, {from: 11, n: 1}, {from: 14, n: 2}, {from: 17, n: 1}})
+		expect.Equal(t, "runs", r.runs[2:], []tokenRun{{from: 4, n: 3, stride: 2}, {from: 11, n: 1}, {from: 14, n: 2}, {from: 17, n: 1}})
 		r.End(Completed, "", 200, log, gaps, false)
 		log.Fold(gaps, true)
 		expect.Equal(t, "tokens", r.OutputTokens, 10)

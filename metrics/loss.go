@@ -24,13 +24,13 @@ func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gap
 	if resumes {
 		status = Completed
 	}
-	var few [2]run
+	var few [2]tokenRun
 	runs := few[:0]
 	for _, n := range r.runs {
-		n.each(func(n run) { runs = append(runs, n) })
+		n.each(func(n tokenRun) { runs = append(runs, n) })
 	}
 	runs = append(runs, r.run)
-	r.runs, r.run = nil, run{}
+	r.runs, r.run = nil, tokenRun{}
 	for _, n := range runs {
 		n = log.seen(n, atMs)
 		if n.n > 0 {
@@ -105,10 +105,10 @@ func (r *Row) restoreHandoff() {
 }
 
 // seen truncates a run to the passes that end by atMs and discards the gaps of later passes.
-func (l *PassLog) seen(r run, atMs float64) run {
+func (l *PassLog) seen(r tokenRun, atMs float64) tokenRun {
 	for ; r.n > 0 && l.End(r.from+int(r.n)-1) > atMs; r.n-- {
 		if r.n > 1 {
-			l.uncount(run{from: r.from + int(r.n) - 2, n: 2})
+			l.uncount(tokenRun{from: r.from + int(r.n) - 2, n: 2})
 		}
 	}
 	return r

@@ -96,7 +96,7 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
 	continued := make([]int32, len(ends))
-	runs := make([][]run, len(c.rows))
+	runs := make([][]tokenRun, len(c.rows))
 	for i, o := range c.rows {
 		for k, at := range o.TokenMs {
 			p, _ := slices.BinarySearch(ends, at)
@@ -105,7 +105,7 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 				continued[p]++
 				continue
 			}
-			runs[i] = append(runs[i], run{from: p, n: 1})
+			runs[i] = append(runs[i], tokenRun{from: p, n: 1})
 		}
 	}
 	var log PassLog

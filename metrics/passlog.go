@@ -75,10 +75,10 @@ func (l *PassLog) Pin(pass int) { l.chunks[(pass-l.base)/logChunkLen].pins++ }
 func (l *PassLog) Unpin(pass int) { l.chunks[(pass-l.base)/logChunkLen].pins-- }
 
 // Discard removes one continued token of a pass.
-func (l *PassLog) Discard(pass int) { l.uncount(run{from: pass - 1, n: 2}) }
+func (l *PassLog) Discard(pass int) { l.uncount(tokenRun{from: pass - 1, n: 2}) }
 
 // uncount removes the continued tokens of a run.
-func (l *PassLog) uncount(r run) {
+func (l *PassLog) uncount(r tokenRun) {
 	for p := r.from + 1; p < r.from+int(r.n); p++ {
 		i := p - l.base
 		l.chunks[i/logChunkLen].continued[i%logChunkLen]--

@@ -49,8 +49,8 @@ type Row struct {
 	LastMs    float64 // last output token
 	EndMs     float64
 
-	run   run // the last run of tokens; n is 0 if there is none
-	first int // pass of the first token
+	run   tokenRun // the last run of tokens; n is 0 if there is none
+	first int      // pass of the first token
 
 	InputTokens     int32
 	OutputTokens    int32 // received
@@ -66,8 +66,8 @@ type Row struct {
 	Status Status
 	pinned bool // first is pinned in the log
 
-	Reason string // why it failed or was truncated: a [Reason], with an optional detail
-	runs   []run  // runs of tokens before the last one
+	Reason string     // why it failed or was truncated: a [Reason], with an optional detail
+	runs   []tokenRun // runs of tokens before the last one
 	// TokenMs are the times of all output tokens if the ledger keeps them.
 	TokenMs []float64
 	// Tiers counts the prompt's blocks by source.
@@ -118,8 +118,8 @@ const (
 	Strayed              // it is in another one
 )
 
-// run is n tokens from consecutive passes of the request's instance, one per pass.
-type run struct {
+// tokenRun is n tokens from consecutive passes of the request's instance, one per pass.
+type tokenRun struct {
 	from int
 	n    int32
 	// stride, if above 1, makes it stand for n runs of one token, so many passes apart. A row's last
@@ -128,21 +128,21 @@ type run struct {
 }
 
 // each visits the plain runs that r stands for.
-func (r run) each(visit func(run)) {
+func (r tokenRun) each(visit func(tokenRun)) {
 	if r.stride <= 1 {
 		visit(r)
 		return
 	}
 	for i := range int(r.n) {
-		visit(run{from: r.from + i*int(r.stride), n: 1})
+		visit(tokenRun{from: r.from + i*int(r.stride), n: 1})
 	}
 }
 
 // lastPass returns the pass of the last token.
-func (r run) lastPass() int { return r.from + int(r.n-1)*int(max(1, r.stride)) }
+func (r tokenRun) lastPass() int { return r.from + int(r.n-1)*int(max(1, r.stride)) }
 
 // fits reports whether r can be a part of a run with a stride.
-func (r run) fits(stride int32) bool { return r.n == 1 || r.stride == stride }
+func (r tokenRun) fits(stride int32) bool { return r.n == 1 || r.stride == stride }
 
 // reset initializes r for a new request.
 func (r *Row) reset(l Label, arrivalMs float64, input, requested int32) {
@@ -171,11 +171,11 @@ func (r *Row) Tokens(from int, n int32) {
 	if r.run.n > 0 {
 		r.addRun(r.run)
 	}
-	r.run = run{from: from, n: n}
+	r.run = tokenRun{from: from, n: n}
 }
 
 // addRun appends a run, or joins it to the one before if it keeps that stride, as in a pipeline.
-func (r *Row) addRun(next run) {
+func (r *Row) addRun(next tokenRun) {
 	const apart = 2 // the runs of the first two tokens are resolved token by token
 	if len(r.runs) > apart {
 		last := &r.runs[len(r.runs)-1]
@@ -195,7 +195,7 @@ func (r *Row) Runs(visit func(from int, n int32)) {
 		visit = r.Bursts.interleave(visit)
 	}
 	for _, n := range r.runs {
-		n.each(func(n run) { visit(n.from, n.n) })
+		n.each(func(n tokenRun) { visit(n.from, n.n) })
 	}
 	if r.run.n > 0 {
 		visit(r.run.from, r.run.n)

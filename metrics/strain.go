@@ -132,7 +132,7 @@ func (s *Summary) describeQueue() string {
 // interpretOlderStrain completes a summary of version 0.9.0 or older, which tells of its periods only in findings. The
 // finding on a standing queue came last, and only under an SLO or with a wait for slots.
 func (s *Summary) interpretOlderStrain() {
-	s.olderPeriods = lists.Where(s.Findings, isOverload)
+	s.olderPeriods = lists.Filter(s.Findings, isOverload)
 	waitsForSlots := s.Load != nil && s.Load.SlotWaitMs > 0
 	toldOfQueue := s.Queue != nil && (s.Goodput != nil || waitsForSlots)
 	if n := len(s.olderPeriods); n > 0 && toldOfQueue {

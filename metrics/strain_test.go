@@ -67,7 +67,7 @@ func TestEachStrainHasOneFindingAndSurvivesStorage(t *testing.T) {
 		written := told(s.Findings)
 		s.SetLoad(s.Load)
 		expect.Equal(t, "written again", told(s.Findings), written)
-		found := lists.Where(s.Findings, isOverload)
+		found := lists.Filter(s.Findings, isOverload)
 		expect.Says(t, "finding", told(found), sentence)
 		expect.Equal(t, sentence, len(found), min(1, int(c.want)))
 		expect.Equal(t, sentence, s.Overloaded(), c.want == FellBehind)

@@ -36,23 +36,23 @@ type call struct {
 	once     sync.Once     // guards finish
 	fault    atomic.Bool   // the recorder panicked, so the call's data may be wrong
 	// Response state, owned by the goroutine that reads the response.
-	reply   *wire.Reply
-	status  int
-	stream  bool
-	lossy   bool   // a gateway (LiteLLM) drops the stream's chunks that have no text
-	hides   bool   // the stream ends in SGLang's event with ids, which the client did not ask for
-	coding  string // Content-Encoding
-	events  *sse.Parser
-	whole   [][]byte     // a buffered non-streaming or compressed response
-	untaped bool         // the tape was dropped, because it or one chunk was too large
-	tape    journal.Tape // the response as it was sent, for a Player
-	held    int          // bytes reserved for the response
-	tooBig  bool         // the call exceeded the memory limit, and passes unrecorded
-	pending []byte       // forwarded but not yet parsed
-	atMs    float64      // when pending arrived
-	lastMs  float64      // time of the last byte
-	broken  string       // reason code if the response ended early
-	done    bool         // the body reached EOF
+	reply        *wire.Reply
+	status       int
+	stream       bool
+	lossy        bool   // a gateway (LiteLLM) drops the stream's chunks that have no text
+	hides        bool   // the stream ends in SGLang's event with ids, which the client did not ask for
+	coding       string // Content-Encoding
+	events       *sse.Parser
+	bufferedBody [][]byte     // a buffered non-streaming or compressed response
+	untaped      bool         // the tape was dropped, because it or one chunk was too large
+	tape         journal.Tape // the response as it was sent, for a Player
+	held         int          // bytes reserved for the response
+	tooBig       bool         // the call exceeded the memory limit, and passes unrecorded
+	pending      []byte       // forwarded but not yet parsed
+	atMs         float64      // when pending arrived
+	lastMs       float64      // time of the last byte
+	broken       string       // reason code if the response ended early
+	done         bool         // the body reached EOF
 }
 
 // begin registers a call before it is forwarded. The request is parsed while the server works.

@@ -16,9 +16,9 @@ import (
 // messages and experts. It only learns of successful writes. It is safe for concurrent use.
 type deltaEncoder struct {
 	mu    sync.Mutex
-	tree  *lineage.Tree     // the token ids of the calls
-	spill *scratch          // the part of tree that is not in memory
-	talks *chathistory.Book // the messages of the calls
+	tree  *lineage.Tree             // the token ids of the calls
+	spill *scratch                  // the part of tree that is not in memory
+	talks *chathistory.HistoryIndex // the messages of the calls
 	// routed maps each call to the number of its leading tokens whose MoE expert ids are in the journal.
 	routed map[int64]int
 	// images has the image digests of each conversation that the server may hold, by response id and conversation id.

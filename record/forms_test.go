@@ -91,7 +91,7 @@ func (s *itemServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	for _, item := range gjson.GetBytes(body, "input").Array() {
 		prompt = append(prompt, strings.Fields(item.Get("id").Str+item.Get("content").Str+item.Get("output").Str)...)
 	}
-	cached := lists.Common(prompt, s.context)
+	cached := lists.CommonPrefixLen(prompt, s.context)
 	fmt.Fprintf(w, `{"status":"completed","output":[%s],"usage":{"input_tokens":%d,"input_tokens_details":{"cached_tokens":%d},"output_tokens":1}}`,
 		callItem(s.calls), len(prompt), cached)
 	s.context = append(prompt, fmt.Sprint("fc_", s.calls))

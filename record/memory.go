@@ -76,7 +76,7 @@ type readCloser struct {
 // giveUp stops inspecting a call that is too large and frees its response buffers.
 func (c *call) giveUp() {
 	c.tooBig = true
-	c.whole = nil
+	c.bufferedBody = nil
 	c.tape = journal.Tape{}
 	c.reply = wire.NewReply(c.api)
 	if c.events != nil {

@@ -25,33 +25,33 @@ import (
 // It owns the journal, the memory budget of the calls in flight, and the background lookups of token ids. A failure to
 // record, such as a full disk or a panic, is logged and counted, and the traffic passes as before.
 type Recorder struct {
-	opts       Options
-	proxy      *httputil.ReverseProxy
-	journal    *journal.Writer
-	began      time.Time
-	salt       uint64 // for digests; never written to disk
-	cacheSalts tasks.SaltAliases
-	seq        atomic.Int64
-	ctx        context.Context // for the recorder's own requests to the server
-	stop       context.CancelFunc
-	server     *description  // which fields and endpoints for token ids the server has
-	ids        *resolver     // looks up the token ids that responses lack
-	deltas     *deltaEncoder // reduces a call to what the journal does not have yet
-	mu         sync.Mutex    // guards counts
-	counts     Counts
-	calls      sync.WaitGroup                  // in flight
-	memory     budget                          // shared by the calls in flight
-	accepts    sync.Map                        // by ask: whether the server accepts those fields for token ids
-	speaks     atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
-	topK       atomic.Int64                    // experts per token, once inferred
-	survey     *survey                         // reads the server's configuration for the trace's header
-	drafts     draftCounts
-	traffic    context.Context // hangUp cancels it, to end the calls in flight
-	hangUp     context.CancelFunc
-	large      sync.Mutex // held while a large call is written
-	lossLogged sync.Once
-	told       sync.Map  // the reasons for which a lost call has been logged
-	dropLogged sync.Once // logs once that a gateway drops ids
+	opts              Options
+	proxy             *httputil.ReverseProxy
+	journal           *journal.Writer
+	began             time.Time
+	salt              uint64 // for digests; never written to disk
+	cacheSalts        tasks.SaltAliases
+	seq               atomic.Int64
+	ctx               context.Context // for the recorder's own requests to the server
+	stop              context.CancelFunc
+	server            *description  // which fields and endpoints for token ids the server has
+	ids               *resolver     // looks up the token ids that responses lack
+	deltas            *deltaEncoder // reduces a call to what the journal does not have yet
+	mu                sync.Mutex    // guards counts
+	counts            Counts
+	calls             sync.WaitGroup                  // in flight
+	memory            budget                          // shared by the calls in flight
+	accepts           sync.Map                        // by ask: whether the server accepts those fields for token ids
+	speaks            atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
+	topK              atomic.Int64                    // experts per token, once inferred
+	survey            *survey                         // reads the server's configuration for the trace's header
+	drafts            draftCounts
+	traffic           context.Context // hangUp cancels it, to end the calls in flight
+	hangUp            context.CancelFunc
+	large             sync.Mutex // held while a large call is written
+	lossLogged        sync.Once
+	loggedLossReasons sync.Map  // the reasons for which a lost call has been logged
+	dropLogged        sync.Once // logs once that a gateway drops ids
 }
 
 // Counts summarizes the traffic so far.
@@ -180,7 +180,7 @@ func (r *Recorder) append(e *journal.Entry) bool {
 
 // lose logs the first call that is lost for a reason, while the user can still start again.
 func (r *Recorder) lose(why string) {
-	if _, told := r.told.LoadOrStore(why, true); !told {
+	if _, told := r.loggedLossReasons.LoadOrStore(why, true); !told {
 		r.opts.Log("the trace will lack a call, and every later one like it: " + why)
 	}
 }

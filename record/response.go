@@ -91,7 +91,7 @@ func (c *call) release() {
 	}
 	c.events = nil
 	c.pending = nil
-	c.whole = nil
+	c.bufferedBody = nil
 	c.tape = journal.Tape{}
 	c.r.memory.take(-c.held - max(0, c.inflated))
 }
@@ -120,7 +120,7 @@ func (c *call) consume(piece []byte) {
 			c.untaped, c.tape = true, journal.Tape{}
 		}
 	default:
-		c.whole = append(c.whole, bytes.Clone(piece))
+		c.bufferedBody = append(c.bufferedBody, bytes.Clone(piece))
 	}
 	if !c.r.hold(&c.held, size) {
 		c.giveUp()
@@ -171,9 +171,9 @@ func (c *call) parseBuffered() {
 	if c.inflated < 0 { // the decompressed request was too large
 		c.giveUp()
 	}
-	if len(c.whole) > 0 {
-		text, err := decoded(bytes.Join(c.whole, nil), c.coding, c.r.opts.MaxCallBytes)
-		c.whole = nil
+	if len(c.bufferedBody) > 0 {
+		text, err := decoded(bytes.Join(c.bufferedBody, nil), c.coding, c.r.opts.MaxCallBytes)
+		c.bufferedBody = nil
 		switch {
 		case errors.Is(err, errTooLarge):
 			c.giveUp()

@@ -188,7 +188,7 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 			n := last.Nodes[len(last.Nodes)-1]
 			shared := int(n.Keep)
 			if n.Extends < 0 {
-				shared = 16 * lists.Common(blockIDs(all[0].Nodes[0]), blockIDs(n))
+				shared = 16 * lists.CommonPrefixLen(blockIDs(all[0].Nodes[0]), blockIDs(n))
 			}
 			if shared < c.least || shared > c.most {
 				t.Errorf("%s: %d tokens shared, want %d to %d", c.name, shared, c.least, c.most)
@@ -215,7 +215,7 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		s.post(chatPath, with(c.second))
 		all, _, _ := s.finish()
 		last := all[len(all)-1]
-		shared := 16 * lists.Common(blockIDs(all[0].Nodes[0]), blockIDs(last.Nodes[len(last.Nodes)-1]))
+		shared := 16 * lists.CommonPrefixLen(blockIDs(all[0].Nodes[0]), blockIDs(last.Nodes[len(last.Nodes)-1]))
 		if shared < c.least || shared > c.most {
 			t.Errorf("%s: %d tokens shared, want %d to %d", c.name, shared, c.least, c.most)
 		}
@@ -355,7 +355,7 @@ func TestAHitOfABranchComesFromItsOwnJob(t *testing.T) {
 		}
 	}
 	all, _, _ := s.finish()
-	shared := func(a, b trace.Node) int { return 16 * lists.Common(blockIDs(a), blockIDs(b)) }
+	shared := func(a, b trace.Node) int { return 16 * lists.CommonPrefixLen(blockIDs(a), blockIDs(b)) }
 	if own, other := shared(all[1].Nodes[0], all[1].Nodes[1]), shared(all[0].Nodes[0], all[1].Nodes[1]); own < 992 || own > 1012 || other != 0 {
 		t.Errorf("a branch shares %d tokens with its job, and %d with another", own, other)
 	}

@@ -34,7 +34,7 @@ func (s *cachingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
 	prompt, cached := gjson.GetBytes(body, "messages").Raw, 0
 	for _, earlier := range s.prompts {
-		cached = max(cached, lists.Common([]byte(prompt), []byte(earlier))/4)
+		cached = max(cached, lists.CommonPrefixLen([]byte(prompt), []byte(earlier))/4)
 	}
 	s.prompts = append(s.prompts, prompt)
 	s.cached = append(s.cached, cached)

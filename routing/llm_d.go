@@ -48,8 +48,8 @@ type picker struct {
 	index *dispatched
 	best  tied
 
-	scrapes []scrape // by target
-	kept    []int32  // the targets that the filters have left
+	scrapes         []scrape // by target
+	filteredTargets []int32  // the targets that the filters have left
 }
 
 // Worker implements [Follower].
@@ -70,9 +70,9 @@ func (p *picker) match(r *Request, v View) {
 
 // keepAll makes all candidates eligible, as they are before any filter.
 func (p *picker) keepAll(v View) {
-	p.kept = p.kept[:0]
+	p.filteredTargets = p.filteredTargets[:0]
 	for i := range Candidates(v) {
-		p.kept = append(p.kept, int32(i))
+		p.filteredTargets = append(p.filteredTargets, int32(i))
 	}
 }
 
@@ -103,20 +103,20 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 	p.match(r, v)
 	p.scrape(v, nowMs)
 	p.keepAll(v)
-	candidates := len(p.kept)
+	candidates := len(p.filteredTargets)
 	p.dropSaturated(func(i int32) int { return p.scrapes[i].waiting })
-	if r.Decision != nil && len(p.kept) < candidates { // log the dropped targets too, which get no score below
-		r.Decision.Consider(p.kept)
+	if r.Decision != nil && len(p.filteredTargets) < candidates { // log the dropped targets too, which get no score below
+		r.Decision.Consider(p.filteredTargets)
 		for i := range Candidates(v) {
 			r.Decision.Observe(i, Observed{Match: p.index.share(i), Waiting: int32(p.scrapes[i].waiting), KVUsage: p.scrapes[i].usage})
 		}
 	}
 	fewest, most := math.MaxInt, 0
-	for _, i := range p.kept {
+	for _, i := range p.filteredTargets {
 		fewest = min(fewest, p.scrapes[i].waiting)
 		most = max(most, p.scrapes[i].waiting)
 	}
-	for _, target := range p.kept {
+	for _, target := range p.filteredTargets {
 		i := int(target)
 		s := &p.scrapes[i]
 		queue := 1.0
@@ -172,8 +172,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 		}
 		r.Decision.Observe(i, seen)
 	}
-	r.Decision.Consider(p.kept)
-	for _, i := range p.kept {
+	r.Decision.Consider(p.filteredTargets)
+	for _, i := range p.filteredTargets {
 		p.best.offer(int(i), float64(min(p.tokens[i]+p.unmatched(r, int(i)), maxScoredTokens)))
 	}
 	c, err := p.pick(r, v, reason)
@@ -200,19 +200,19 @@ func (p *baselineProfile) unmatched(r *Request, target int) int64 {
 
 // filter applies the prefix cache affinity filter (step 1). It sets p.kept, and returns the reason for the log.
 func (p *baselineProfile) filter(v View) (reason string) {
-	p.kept = p.kept[:0]
+	p.filteredTargets = p.filteredTargets[:0]
 	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity
 	for i := range Candidates(v) {
 		waitMs := float64(float64(p.tokens[i]) / p.PeakPrefillThroughput * 1000)
 		if p.AffinityThreshold > 0 && p.index.share(i) >= p.AffinityThreshold {
-			p.kept = append(p.kept, int32(i))
+			p.filteredTargets = append(p.filteredTargets, int32(i))
 			stickyMs = min(stickyMs, waitMs)
 		} else {
 			otherMs = min(otherMs, waitMs)
 		}
 	}
 	switch {
-	case len(p.kept) == 0:
+	case len(p.filteredTargets) == 0:
 		reason = "no_affinity"
 	case p.MaxTTFTPenaltyMs > 0 && stickyMs-otherMs > p.MaxTTFTPenaltyMs:
 		reason = "load_override"

@@ -38,7 +38,7 @@ func (p *picker) dropSaturated(waiting func(target int32) int) {
 		fullCache := p.KVCacheUtilThreshold > 0 && p.scrapes[i].usage >= p.KVCacheUtilThreshold
 		return longQueue || fullCache
 	}
-	if slices.ContainsFunc(p.kept, func(i int32) bool { return !saturated(i) }) {
-		p.kept = slices.DeleteFunc(p.kept, saturated)
+	if slices.ContainsFunc(p.filteredTargets, func(i int32) bool { return !saturated(i) }) {
+		p.filteredTargets = slices.DeleteFunc(p.filteredTargets, saturated)
 	}
 }

@@ -13,7 +13,7 @@ type CallTokens struct {
 }
 
 // LiveTokens writes tokens.jsonl of a run on real servers.
-type LiveTokens struct{ lines ordered[CallTokens] }
+type LiveTokens struct{ lines orderedWriter[CallTokens] }
 
 // LiveTokens starts tokens.jsonl of a run on real servers.
 func (d *Draft) LiveTokens() (*LiveTokens, error) {
@@ -21,7 +21,7 @@ func (d *Draft) LiveTokens() (*LiveTokens, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &LiveTokens{ordered[CallTokens]{file: f, format: appendCallTokens}}
+	w := &LiveTokens{orderedWriter[CallTokens]{file: f, format: appendCallTokens}}
 	d.flush = append(d.flush, w.lines.flush)
 	return w, nil
 }

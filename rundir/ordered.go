@@ -9,8 +9,8 @@ const (
 	inFlight = 4
 )
 
-// ordered formats items concurrently and writes them in their original order.
-type ordered[T any] struct {
+// orderedWriter formats items concurrently and writes them in their original order.
+type orderedWriter[T any] struct {
 	file    *File
 	format  func(text []byte, item *T) []byte
 	filling *chunk[T]
@@ -26,7 +26,7 @@ type chunk[T any] struct {
 }
 
 // next returns the slot for the next item.
-func (o *ordered[T]) next() *T {
+func (o *orderedWriter[T]) next() *T {
 	if o.filling != nil && len(o.filling.items) == chunkLen {
 		o.launch()
 		o.filling = nil
@@ -40,7 +40,7 @@ func (o *ordered[T]) next() *T {
 }
 
 // launch starts formatting the current chunk.
-func (o *ordered[T]) launch() {
+func (o *orderedWriter[T]) launch() {
 	if len(o.pending) == inFlight {
 		o.writeOldest()
 	}
@@ -59,7 +59,7 @@ func (o *ordered[T]) launch() {
 }
 
 // writeOldest waits for the oldest chunk and writes its text.
-func (o *ordered[T]) writeOldest() {
+func (o *orderedWriter[T]) writeOldest() {
 	c := o.pending[0]
 	o.pending = append(o.pending[:0], o.pending[1:]...)
 	<-c.done
@@ -70,7 +70,7 @@ func (o *ordered[T]) writeOldest() {
 }
 
 // flush writes all pending items.
-func (o *ordered[T]) flush() {
+func (o *orderedWriter[T]) flush() {
 	if o.filling != nil {
 		o.launch()
 		o.filling = nil
@@ -81,7 +81,7 @@ func (o *ordered[T]) flush() {
 }
 
 // chunk returns an empty chunk, reusing a spare if possible.
-func (o *ordered[T]) chunk() *chunk[T] {
+func (o *orderedWriter[T]) chunk() *chunk[T] {
 	if n := len(o.spare); n > 0 {
 		c := o.spare[n-1]
 		o.spare = o.spare[:n-1]

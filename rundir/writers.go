@@ -22,7 +22,7 @@ type Routing struct {
 
 // Requests writes per_request.csv.
 type Requests struct {
-	lines   ordered[Record]
+	lines   orderedWriter[Record]
 	routing Routing
 }
 
@@ -67,7 +67,7 @@ func (d *Draft) requests(r Routing, columns []column) (*Requests, error) {
 	}
 	f.Write([]byte(header(columns)))
 	w := &Requests{routing: r}
-	w.lines = ordered[Record]{file: f, format: func(text []byte, r *Record) []byte {
+	w.lines = orderedWriter[Record]{file: f, format: func(text []byte, r *Record) []byte {
 		c := cells{text: text}
 		r.appendTo(&c, columns)
 		return c.text
@@ -99,7 +99,7 @@ func (w *Requests) add(r *metrics.Row, live *LiveCall) error {
 }
 
 // Tokens writes tokens.jsonl: each request's id and output token times.
-type Tokens struct{ lines ordered[tokenTimes] }
+type Tokens struct{ lines orderedWriter[tokenTimes] }
 
 type tokenTimes struct {
 	request string
@@ -112,7 +112,7 @@ func (d *Draft) Tokens() (*Tokens, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Tokens{ordered[tokenTimes]{file: f, format: appendTokens}}
+	w := &Tokens{orderedWriter[tokenTimes]{file: f, format: appendTokens}}
 	d.flush = append(d.flush, w.lines.flush)
 	return w, nil
 }
@@ -139,7 +139,7 @@ func appendTokens(text []byte, t *tokenTimes) []byte {
 }
 
 // Lines writes one line per item, formatting them concurrently.
-type Lines[T any] struct{ lines ordered[T] }
+type Lines[T any] struct{ lines orderedWriter[T] }
 
 // NewLines starts a file. format appends the line of an item.
 func NewLines[T any](d *Draft, name string, format func(text []byte, item *T) []byte) (*Lines[T], error) {
@@ -147,7 +147,7 @@ func NewLines[T any](d *Draft, name string, format func(text []byte, item *T) []
 	if err != nil {
 		return nil, err
 	}
-	w := &Lines[T]{ordered[T]{file: f, format: format}}
+	w := &Lines[T]{orderedWriter[T]{file: f, format: format}}
 	d.flush = append(d.flush, w.lines.flush)
 	return w, nil
 }

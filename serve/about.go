@@ -80,12 +80,12 @@ func fields(request reflect.Type, properties map[string]any) {
 // tokenizeRequest is the body of /tokenize.
 type tokenizeRequest struct {
 	conversation
-	Model   string  `json:"model"`
-	Prompt  *string `json:"prompt"`
-	Strings toggle  `json:"return_token_strs"`
+	Model   string      `json:"model"`
+	Prompt  *string     `json:"prompt"`
+	Strings lenientBool `json:"return_token_strs"`
 }
 
-func (s *Server) tokenize(body []byte) (any, *failure) {
+func (s *Server) tokenize(body []byte) (any, *apiError) {
 	var q tokenizeRequest
 	images, f := s.parseWithImages(body, "messages", &q)
 	if f != nil {
@@ -97,7 +97,7 @@ func (s *Server) tokenize(body []byte) (any, *failure) {
 		f = unknownModel(q.Model)
 	case q.Prompt != nil:
 		ids, f = s.encode(&prompt{text: q.Prompt}, q.Special)
-	case given(q.Messages):
+	case isSet(q.Messages):
 		ids, f = s.chatPrompt(&q.conversation, images)
 	default:
 		f = refuse("prompt", "prompt or messages is required")
@@ -119,7 +119,7 @@ type detokenizeRequest struct {
 	Tokens tokenIDs `json:"tokens"`
 }
 
-func (s *Server) detokenize(body []byte) (any, *failure) {
+func (s *Server) detokenize(body []byte) (any, *apiError) {
 	var q detokenizeRequest
 	if f := parse(body, &q); f != nil {
 		return nil, f

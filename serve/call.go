@@ -43,7 +43,7 @@ const maxChoices = 1024
 
 // choices expands c into n calls per prompt, in prompt order. open is set for chats, which generate
 // until the model stops unless max_tokens is given.
-func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcing, open bool) ([]*call, *failure) {
+func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcing, open bool) ([]*call, *apiError) {
 	n := q.choices()
 	switch {
 	case n < 1:
@@ -73,7 +73,7 @@ func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcin
 			if len(prompts)*n > 1 {
 				one.name = fmt.Sprintf("%s-%d", c.id, one.choice)
 			}
-			var f *failure
+			var f *apiError
 			one.logprobs, f = s.parseLogprobs(q, open)
 			if f == nil {
 				f = s.plan(&one, q, force, open)
@@ -88,7 +88,7 @@ func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcin
 }
 
 // plan sets the output tokens and finish reason of c.
-func (s *Server) plan(c *call, q *sampling, force *forcing, open bool) *failure {
+func (s *Server) plan(c *call, q *sampling, force *forcing, open bool) *apiError {
 	room := s.options.ContextTokens - len(c.prompt)
 	n, finish := defaultMaxTokens, "length"
 	switch {
@@ -125,7 +125,7 @@ func (s *Server) dropLargeLimit(q *sampling) {
 }
 
 // checkPrompt validates the length and token ids of a prompt.
-func (s *Server) checkPrompt(ids []uint32) *failure {
+func (s *Server) checkPrompt(ids []uint32) *apiError {
 	if len(ids) == 0 {
 		return refuse("prompt", "The decoder prompt cannot be empty")
 	}
@@ -153,7 +153,7 @@ const classHeader = "X-Request-Class"
 
 // initCall validates the envelope and sets the id, session and priority of c. q enables the extra
 // checks of vLLM's OpenAI-compatible endpoints, and is nil for other endpoints.
-func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) *failure {
+func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) *apiError {
 	most := s.options.ContextTokens
 	switch {
 	case c.Model != "" && c.Model != s.options.Model:

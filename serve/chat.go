@@ -11,7 +11,7 @@ type chatRequest struct {
 	MaxCompletionTokens *integer `json:"max_completion_tokens"`
 }
 
-func (s *Server) chat(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
+func (s *Server) chat(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
 	var q chatRequest
 	images, f := s.parseWithImages(body, "messages", &q)
 	c.images = images

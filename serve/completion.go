@@ -14,8 +14,8 @@ type completionRequest struct {
 	sampling
 	truncation
 	Prompt  prompts         `json:"prompt"`
-	Special *toggle         `json:"add_special_tokens"`
-	Echo    toggle          `json:"echo"`
+	Special *lenientBool    `json:"add_special_tokens"`
+	Echo    lenientBool     `json:"echo"`
 	Suffix  json.RawMessage `json:"suffix"`
 }
 
@@ -59,7 +59,7 @@ type prompt struct {
 }
 
 // encodeAll tokenizes all prompts.
-func (s *Server) encodeAll(p prompts, special *toggle) (all [][]uint32, f *failure) {
+func (s *Server) encodeAll(p prompts, special *lenientBool) (all [][]uint32, f *apiError) {
 	if len(p) == 0 {
 		return nil, refuse("prompt", "prompt is required")
 	}
@@ -74,7 +74,7 @@ func (s *Server) encodeAll(p prompts, special *toggle) (all [][]uint32, f *failu
 }
 
 // encode tokenizes a prompt. special is add_special_tokens, which defaults to true.
-func (s *Server) encode(p *prompt, special *toggle) ([]uint32, *failure) {
+func (s *Server) encode(p *prompt, special *lenientBool) ([]uint32, *apiError) {
 	if p.text == nil {
 		return s.checkIDs(p.ids)
 	}
@@ -86,7 +86,7 @@ func (s *Server) encode(p *prompt, special *toggle) ([]uint32, *failure) {
 }
 
 // checkIDs converts a request's token ids and rejects any outside the vocabulary.
-func (s *Server) checkIDs(ids tokenIDs) ([]uint32, *failure) {
+func (s *Server) checkIDs(ids tokenIDs) ([]uint32, *apiError) {
 	for _, id := range ids {
 		if s.outOfVocabulary(id) {
 			return nil, refuse("prompt", "Token id %d is out of vocabulary", id)
@@ -95,7 +95,7 @@ func (s *Server) checkIDs(ids tokenIDs) ([]uint32, *failure) {
 	return narrow(ids), nil
 }
 
-func (s *Server) completions(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
+func (s *Server) completions(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
 	var q completionRequest
 	f := parse(body, &q)
 	c.envelope = q.envelope
@@ -107,7 +107,7 @@ func (s *Server) completions(c *call, r *http.Request, body []byte) ([]*call, di
 		return nil, nil, f
 	case bool(q.Echo):
 		return nil, nil, refuse("echo", "echo is not supported")
-	case given(q.Suffix):
+	case isSet(q.Suffix):
 		return nil, nil, refuse("suffix", "suffix is not supported")
 	}
 	prompts, f := s.encodeAll(q.Prompt, q.Special)

@@ -16,23 +16,23 @@ type conversation struct {
 	ToolChoice json.RawMessage `json:"tool_choice"`
 	Template   json.RawMessage `json:"chat_template"`
 	Arguments  json.RawMessage `json:"chat_template_kwargs"`
-	Special    *toggle         `json:"add_special_tokens"`
-	Generate   *toggle         `json:"add_generation_prompt"`
-	Continue   toggle          `json:"continue_final_message"`
+	Special    *lenientBool    `json:"add_special_tokens"`
+	Generate   *lenientBool    `json:"add_generation_prompt"`
+	Continue   lenientBool     `json:"continue_final_message"`
 	Effort     string          `json:"reasoning_effort"`
 	Documents  json.RawMessage `json:"documents"`
 }
 
 // chatPrompt validates, renders and tokenizes a conversation.
-func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *failure) {
+func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *apiError) {
 	switch {
-	case !given(q.Messages) || string(q.Messages) == "[]":
+	case !isSet(q.Messages) || string(q.Messages) == "[]":
 		return nil, refuse("messages", "messages must hold at least one message.")
 	case string(q.Tools) == "[]":
 		return nil, refuse("tools", "`tools` must not be an empty array. Either provide at least one tool or omit the field entirely.")
-	case given(q.ToolChoice) && string(q.ToolChoice) != `"none"` && !given(q.Tools):
+	case isSet(q.ToolChoice) && string(q.ToolChoice) != `"none"` && !isSet(q.Tools):
 		return nil, refuse("tool_choice", "When using `tool_choice`, `tools` must be set.")
-	case given(q.Template):
+	case isSet(q.Template):
 		return nil, refuse("chat_template", "chat_template is not supported, because this server uses only its tokenizer's template.")
 	case bool(q.Continue):
 		return nil, refuse("continue_final_message", "continue_final_message is not supported")
@@ -49,7 +49,7 @@ func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *f
 }
 
 // chatCalls builds the calls for a conversation from any of the chat-like APIs.
-func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncation, q *sampling) ([]*call, *failure) {
+func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncation, q *sampling) ([]*call, *apiError) {
 	prompt, f := s.chatPrompt(conv, c.images)
 	if f == nil {
 		prompt, f = s.truncate(prompt, trunc)
@@ -61,7 +61,7 @@ func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncation, q *sa
 }
 
 // translated converts the result of package translate to a conversation or an API error.
-func translated(c *translate.Chat, err error) (*conversation, *failure) {
+func translated(c *translate.Chat, err error) (*conversation, *apiError) {
 	if wrong := (*translate.Error)(nil); errors.As(err, &wrong) {
 		return nil, refuse(wrong.Field, "%s", usererr.Of(err).OneLine())
 	}

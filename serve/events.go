@@ -69,7 +69,7 @@ func marshal(v any) []byte {
 // openAI holds the dialect methods shared by OpenAI's older APIs and vLLM's generate API.
 type openAI struct{}
 
-func (openAI) errorBody(f *failure) any     { return map[string]*failure{"error": f} }
-func (a openAI) streamError(f *failure) any { return series{a.errorBody(f), done{}} }
-func (openAI) open(*call) any               { return nil }
-func (openAI) end() any                     { return done{} }
+func (openAI) errorBody(f *apiError) any     { return map[string]*apiError{"error": f} }
+func (a openAI) streamError(f *apiError) any { return series{a.errorBody(f), done{}} }
+func (openAI) open(*call) any                { return nil }
+func (openAI) end() any                      { return done{} }

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// failure is an error response, in the shape that most of vLLM's APIs use.
-type failure struct {
+// apiError is an error response, in the shape that most of vLLM's APIs use.
+type apiError struct {
 	Message string  `json:"message"`
 	Type    string  `json:"type"`
 	Param   *string `json:"param"`
@@ -20,11 +20,11 @@ type failure struct {
 	late bool
 }
 
-func (f *failure) Error() string { return f.Message }
+func (f *apiError) Error() string { return f.Message }
 
 // refuse returns a 400 error for a field, or for the whole request if param is "".
-func refuse(param, format string, args ...any) *failure {
-	f := &failure{Message: fmt.Sprintf(format, args...), Type: "BadRequestError", Code: http.StatusBadRequest}
+func refuse(param, format string, args ...any) *apiError {
+	f := &apiError{Message: fmt.Sprintf(format, args...), Type: "BadRequestError", Code: http.StatusBadRequest}
 	if param != "" {
 		f.Param = &param
 	}
@@ -32,7 +32,7 @@ func refuse(param, format string, args ...any) *failure {
 }
 
 // malformed returns a schema validation error. vLLM reports these before any other.
-func malformed(field, format string, args ...any) *failure {
+func malformed(field, format string, args ...any) *apiError {
 	f := refuse("", format, args...)
 	f.Type = "Bad Request"
 	if field != "" {
@@ -48,24 +48,24 @@ func invalidValue(field string, value any, valid string) string {
 }
 
 // later sets f.late and returns f.
-func (f *failure) later() *failure {
+func (f *apiError) later() *apiError {
 	f.late = true
 	return f
 }
 
 // unknownModel returns the 404 error for a model that is not served.
-func unknownModel(name string) *failure {
+func unknownModel(name string) *apiError {
 	param := "model"
-	return &failure{Message: fmt.Sprintf("The model `%s` does not exist.", name), Type: "NotFoundError", Param: &param, Code: http.StatusNotFound}
+	return &apiError{Message: fmt.Sprintf("The model `%s` does not exist.", name), Type: "NotFoundError", Param: &param, Code: http.StatusNotFound}
 }
 
 // outOfService returns the 503 error of a stopped cluster.
-func outOfService() *failure {
-	return &failure{Message: ErrStopped.Error(), Type: "ServiceUnavailableError", Code: http.StatusServiceUnavailable, late: true}
+func outOfService() *apiError {
+	return &apiError{Message: ErrStopped.Error(), Type: "ServiceUnavailableError", Code: http.StatusServiceUnavailable, late: true}
 }
 
 // failureOf returns the error of a failed call, or nil if it is running or completed.
-func failureOf(s *State) *failure {
+func failureOf(s *State) *apiError {
 	switch s.Status {
 	case metrics.Open, metrics.Completed:
 		return nil
@@ -79,14 +79,14 @@ func failureOf(s *State) *failure {
 		}
 		return refuse("", "The simulated cluster cannot serve the request: %s", s.Reason).later()
 	}
-	return &failure{
+	return &apiError{
 		Message: human.Join(": ", fmt.Sprintf("The request %v", s.Status), s.Reason),
 		Type:    "InternalServerError", Code: http.StatusInternalServerError, late: true,
 	}
 }
 
 // write sends f as a non-streaming response.
-func (f *failure) write(w http.ResponseWriter, m errorFormat) {
+func (f *apiError) write(w http.ResponseWriter, m errorFormat) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(f.Code)
 	w.Write(marshal(m.errorBody(f)))

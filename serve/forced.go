@@ -4,12 +4,12 @@ import "slices"
 
 // forcedByPlugin returns the output forced through reprise_tokens, or nil. It makes the same checks
 // as the vLLM plug-in, in the same order.
-func (s *Server) forcedByPlugin(f *forcing, q *sampling, prompt int, maxTokens int) ([]uint32, *failure) {
+func (s *Server) forcedByPlugin(f *forcing, q *sampling, prompt int, maxTokens int) ([]uint32, *apiError) {
 	if f.Tokens == nil {
 		return nil, nil
 	}
 	ids := *f.Tokens
-	wrong := func(format string, args ...any) ([]uint32, *failure) {
+	wrong := func(format string, args ...any) ([]uint32, *apiError) {
 		return nil, refuse("reprise_tokens", "reprise_tokens "+format, args...).later()
 	}
 	switch bad := slices.IndexFunc(ids, s.outOfVocabulary); {
@@ -25,7 +25,7 @@ func (s *Server) forcedByPlugin(f *forcing, q *sampling, prompt int, maxTokens i
 		return wrong("cannot be used with n, which is %d.", *q.N)
 	case q.DecodeTokens != nil:
 		return wrong("cannot be used with trace_decode_token_ids.")
-	case given(q.Structured):
+	case isSet(q.Structured):
 		return wrong("cannot be used with structured_outputs.")
 	case len(q.BadWords) > 0:
 		return wrong("cannot be used with bad_words.")
@@ -35,7 +35,7 @@ func (s *Server) forcedByPlugin(f *forcing, q *sampling, prompt int, maxTokens i
 
 // forcedNatively returns the output forced through vLLM's trace replay, or nil. Like vLLM 0.32, it
 // silently truncates to max_tokens and to the context.
-func (s *Server) forcedNatively(q *sampling, prompt int) ([]uint32, *failure) {
+func (s *Server) forcedNatively(q *sampling, prompt int) ([]uint32, *apiError) {
 	if q.DecodeTokens == nil {
 		return nil, nil
 	}
@@ -47,7 +47,7 @@ func (s *Server) forcedNatively(q *sampling, prompt int) ([]uint32, *failure) {
 		return nil, refuse("trace_decode_token_ids", "trace_decode_token_ids contains token id %d, which is out of vocabulary", ids[bad])
 	case q.choices() > 1:
 		return nil, refuse("trace_decode_token_ids", "trace replay does not go together with n, which is %d", *q.N)
-	case given(q.Structured) || len(q.BadWords) > 0:
+	case isSet(q.Structured) || len(q.BadWords) > 0:
 		return nil, refuse("trace_decode_token_ids", "trace replay does not go together with structured_outputs or bad_words")
 	}
 	n := min(len(ids), s.options.ContextTokens-prompt)
@@ -60,8 +60,8 @@ func (s *Server) forcedNatively(q *sampling, prompt int) ([]uint32, *failure) {
 // outOfVocabulary reports whether an id is outside the vocabulary.
 func (s *Server) outOfVocabulary(id int64) bool { return id < 0 || id >= int64(s.options.Vocabulary) }
 
-// given reports whether a JSON field is present and neither null nor false.
-func given(raw []byte) bool { return len(raw) > 0 && string(raw) != "null" && string(raw) != "false" }
+// isSet reports whether a JSON field is present and neither null nor false.
+func isSet(raw []byte) bool { return len(raw) > 0 && string(raw) != "null" && string(raw) != "false" }
 
 // narrow converts validated ids to uint32.
 func narrow(ids tokenIDs) []uint32 {

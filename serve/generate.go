@@ -5,13 +5,13 @@ import "net/http"
 // generateRequest is the body of /inference/v1/generate (vLLM 0.32).
 type generateRequest struct {
 	envelope
-	TokenIDs   tokenIDs  `json:"token_ids"`
-	Sampling   *sampling `json:"sampling_params"`
-	ReturnIDs  toggle    `json:"return_token_ids"`
-	OutputMode string    `json:"output_mode"`
+	TokenIDs   tokenIDs    `json:"token_ids"`
+	Sampling   *sampling   `json:"sampling_params"`
+	ReturnIDs  lenientBool `json:"return_token_ids"`
+	OutputMode string      `json:"output_mode"`
 }
 
-func (s *Server) generate(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
+func (s *Server) generate(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
 	var q generateRequest
 	f := parse(body, &q)
 	c.envelope = q.envelope

@@ -50,7 +50,7 @@ func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
 }
 
 // parseWithImages is [parse] with a placeholder for each image among the messages in a field. It fetches no URL.
-func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *failure) {
+func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *apiError) {
 	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
 		return nil, parse(body, into)
 	}
@@ -76,7 +76,7 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 }
 
 // withImages replaces the tokens of each placeholder in a prompt by those of its image.
-func (s *Server) withImages(prompt []uint32, images []promptImage) (ids []uint32, _ *failure) {
+func (s *Server) withImages(prompt []uint32, images []promptImage) (ids []uint32, _ *apiError) {
 	if len(images) == 0 {
 		return prompt, nil
 	}

@@ -35,7 +35,7 @@ func (b *backlog) add(n kvMessage) {
 func (b *backlog) since(number uint64) (found []kvMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return lists.Where(b.queue[max(0, len(b.queue)-backlogLength):], func(n kvMessage) bool { return n.number >= number })
+	return lists.Filter(b.queue[max(0, len(b.queue)-backlogLength):], func(n kvMessage) bool { return n.number >= number })
 }
 
 // Replay lets subscribers fetch missed messages, like vLLM 0.32's replay_endpoint. It opens one

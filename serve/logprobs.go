@@ -70,26 +70,26 @@ const maxLogprobs = 20
 
 // parseLogprobs returns nil if the request wants no log probabilities. Chats use logprobs as a
 // switch and top_logprobs as the count. Other APIs put the count in logprobs.
-func (s *Server) parseLogprobs(q *sampling, chat bool) (*logprobWriter, *failure) {
-	if given(q.PromptLogprob) {
+func (s *Server) parseLogprobs(q *sampling, chat bool) (*logprobWriter, *apiError) {
+	if isSet(q.PromptLogprob) {
 		return nil, refuse("prompt_logprobs", "prompt_logprobs is not supported by a simulated server.")
 	}
 	field, asked := "logprobs", q.Logprobs
 	if chat {
 		switch {
-		case given(q.Logprobs) && string(q.Logprobs) != "true":
+		case isSet(q.Logprobs) && string(q.Logprobs) != "true":
 			return nil, refuse("logprobs", "logprobs must be true or false, but is %s. Put a count into top_logprobs.", q.Logprobs)
-		case !given(q.Logprobs) && given(q.TopLogprobs) && string(q.TopLogprobs) != "0":
+		case !isSet(q.Logprobs) && isSet(q.TopLogprobs) && string(q.TopLogprobs) != "0":
 			return nil, refuse("top_logprobs", "when using `top_logprobs`, `logprobs` must be set to true.")
-		case !given(q.Logprobs):
+		case !isSet(q.Logprobs):
 			return nil, nil
 		}
 		field, asked = "top_logprobs", q.TopLogprobs
-		if !given(asked) {
+		if !isSet(asked) {
 			asked = json.RawMessage("0")
 		}
 	}
-	if !given(asked) {
+	if !isSet(asked) {
 		return nil, nil
 	}
 	t := &logprobWriter{server: s, distribution: s.distribution(), asIDs: bool(q.AsIDs)}

@@ -26,7 +26,7 @@ func (q *messagesRequest) sampling() *sampling {
 	}
 }
 
-func (s *Server) messages(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
+func (s *Server) messages(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
 	var q messagesRequest
 	images, f := s.parseWithImages(body, "messages", &q)
 	c.images = images
@@ -58,7 +58,7 @@ type countRequest struct {
 	Model string `json:"model"`
 }
 
-func (s *Server) countTokens(body []byte) (any, *failure) {
+func (s *Server) countTokens(body []byte) (any, *apiError) {
 	var q countRequest
 	images, f := s.parseWithImages(body, "messages", &q)
 	if f == nil && q.Model != "" && q.Model != s.options.Model {
@@ -124,15 +124,15 @@ type anthropic struct{}
 // messageFailure is an error response, or the final event of a failed stream. vLLM gives less
 // detail for some failures and omits the envelope for others.
 type messageFailure struct {
-	Type  string   `json:"type"`
-	Error *failure `json:"error"`
+	Type  string    `json:"type"`
+	Error *apiError `json:"error"`
 }
 
 func (messageFailure) event() string { return "error" }
 
-func (anthropic) errorBody(f *failure) any { return messageFailure{"error", f} }
+func (anthropic) errorBody(f *apiError) any { return messageFailure{"error", f} }
 
-func (a anthropic) streamError(f *failure) any { return a.errorBody(f) }
+func (a anthropic) streamError(f *apiError) any { return a.errorBody(f) }
 
 // messagesDialect formats one response and tracks whether its text block has started.
 type messagesDialect struct {

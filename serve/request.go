@@ -15,7 +15,7 @@ import (
 
 // reader parses a request into one call per choice and returns the dialect of the response. It
 // stores the fields that the choices share in c.
-type reader func(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure)
+type reader func(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError)
 
 // generation returns the handler of an endpoint that generates tokens.
 func (s *Server) generation(m errorFormat, read reader) http.HandlerFunc {
@@ -36,7 +36,7 @@ func (s *Server) generation(m errorFormat, read reader) http.HandlerFunc {
 }
 
 // jsonHandler returns the handler of an endpoint that does not generate.
-func jsonHandler(m errorFormat, answer func(body []byte) (any, *failure)) http.HandlerFunc {
+func jsonHandler(m errorFormat, answer func(body []byte) (any, *apiError)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var v any
 		body, f := bodyOf(w, r)
@@ -55,7 +55,7 @@ func jsonHandler(m errorFormat, answer func(body []byte) (any, *failure)) http.H
 const maxBody = 64 << 20
 
 // bodyOf reads a request body and checks its media type, size and encoding.
-func bodyOf(w http.ResponseWriter, r *http.Request) ([]byte, *failure) {
+func bodyOf(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return nil, malformed("", "Unsupported Media Type: Only 'application/json' is allowed")
 	}
@@ -77,8 +77,8 @@ func bodyOf(w http.ResponseWriter, r *http.Request) ([]byte, *failure) {
 }
 
 // parse decodes a request body.
-func parse(body []byte, into any) *failure {
-	var known *failure
+func parse(body []byte, into any) *apiError {
+	var known *apiError
 	var wrong *json.UnmarshalTypeError
 	switch err := jsonfield.Unmarshal(body, into); {
 	case err == nil:

@@ -9,9 +9,9 @@ import (
 // errorFormat formats the errors of one API.
 type errorFormat interface {
 	// errorBody returns the body of an error response.
-	errorBody(f *failure) any
+	errorBody(f *apiError) any
 	// streamError returns the events that end a failed stream.
-	streamError(f *failure) any
+	streamError(f *apiError) any
 }
 
 // dialect formats the responses of one endpoint. Its streaming methods return an event, a [series]
@@ -118,7 +118,7 @@ type stream struct {
 }
 
 // advance sends the new tokens of choice i. It returns an error if the call has failed.
-func (x *stream) advance(i int, now State) *failure {
+func (x *stream) advance(i int, now State) *apiError {
 	sent, c := x.states[i], x.calls[i]
 	if sent.Status != metrics.Open {
 		return nil
@@ -165,7 +165,7 @@ func (s *Server) decoder(c *call) *decoder {
 
 // reject responds to an invalid request. Errors that vLLM detects after it has started a stream are
 // sent as events.
-func reject(w http.ResponseWriter, f *failure, m errorFormat, stream bool) {
+func reject(w http.ResponseWriter, f *apiError, m errorFormat, stream bool) {
 	if f.late && stream {
 		newEvents(w).send(m.streamError(f))
 		return

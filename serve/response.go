@@ -51,9 +51,9 @@ func parseEchoed(body []byte, room int) echoed {
 	r := echoed{Parallel: true, MaxTokens: room, Temperature: 1, TopP: 1, Tier: "auto", Truncation: "disabled"}
 	json.Unmarshal(body, &r) // nulls and quoted numbers keep their defaults
 	r.MaxTokens = min(r.MaxTokens, room)
-	if !given(r.Tools) || string(r.Tools) == "[]" {
+	if !isSet(r.Tools) || string(r.Tools) == "[]" {
 		r.Tools, r.ToolChoice = json.RawMessage("[]"), json.RawMessage(`"none"`)
-	} else if !given(r.ToolChoice) {
+	} else if !isSet(r.ToolChoice) {
 		r.ToolChoice = json.RawMessage(`"auto"`)
 	}
 	return r

@@ -25,7 +25,7 @@ func (e responseEvent) event() string { return e.Type }
 // responsesErrors formats errors that occur before the first event.
 type responsesErrors struct{ openAI }
 
-func (responsesErrors) streamError(f *failure) any {
+func (responsesErrors) streamError(f *apiError) any {
 	return responseEvent{Type: "error", Code: f.Type, Message: f.Message, Param: f.Param}
 }
 
@@ -51,7 +51,7 @@ func (d *responsesDialect) series(list ...responseEvent) series {
 	return s
 }
 
-func (d *responsesDialect) streamError(f *failure) any {
+func (d *responsesDialect) streamError(f *apiError) any {
 	return d.series(d.responsesErrors.streamError(f).(responseEvent))
 }
 

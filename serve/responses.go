@@ -17,17 +17,17 @@ type responsesRequest struct {
 	MaxTokens    *integer        `json:"max_output_tokens"`
 	TopLogprobs  json.RawMessage `json:"top_logprobs"`
 	Include      []string        `json:"include"`
-	ShowMessages toggle          `json:"enable_response_messages"` // includes token ids
+	ShowMessages lenientBool     `json:"enable_response_messages"` // includes token ids
 	Truncation   string          `json:"truncation"`
-	SkipSpecial  *toggle         `json:"skip_special_tokens"`
+	SkipSpecial  *lenientBool    `json:"skip_special_tokens"`
 	Stop         stops           `json:"stop"`
-	IncludeStop  toggle          `json:"include_stop_str_in_output"`
+	IncludeStop  lenientBool     `json:"include_stop_str_in_output"`
 	StopTokenIDs tokenIDs        `json:"stop_token_ids"`
 	Structured   json.RawMessage `json:"structured_outputs"`
 	Xargs        forcing         `json:"vllm_xargs"`
 
 	// These fields need server-side state.
-	Background   toggle          `json:"background"`
+	Background   lenientBool     `json:"background"`
 	Previous     string          `json:"previous_response_id"`
 	Conversation json.RawMessage `json:"conversation"`
 	Prompt       json.RawMessage `json:"prompt"`
@@ -47,7 +47,7 @@ func (q *responsesRequest) sampling() *sampling {
 	return p
 }
 
-func (s *Server) responses(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
+func (s *Server) responses(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
 	var q responsesRequest
 	images, f := s.parseWithImages(body, "input", &q)
 	c.images = images
@@ -82,12 +82,12 @@ func (s *Server) responses(c *call, r *http.Request, body []byte) ([]*call, dial
 }
 
 // check rejects unsupported features, mainly those that need server-side state.
-func (q *responsesRequest) check() *failure {
+func (q *responsesRequest) check() *apiError {
 	choice := string(q.ToolChoice)
 	switch {
 	case q.Input == nil:
 		return malformed("input", "input is required")
-	case len(q.Tools) == 0 && given(q.ToolChoice) && choice != `"auto"` && choice != `"none"`:
+	case len(q.Tools) == 0 && isSet(q.ToolChoice) && choice != `"auto"` && choice != `"none"`:
 		return refuse("tool_choice", "tool_choice %s needs tools. Add them, or remove tool_choice.", choice)
 	case bool(q.Background):
 		return refuse("background", "background is not supported, because responses are not stored here.")
@@ -95,11 +95,11 @@ func (q *responsesRequest) check() *failure {
 		f := refuse("response_id", "Response with id '%s' not found: responses are not stored here.", q.Previous)
 		f.Type, f.Code = "invalid_request_error", http.StatusNotFound
 		return f
-	case given(q.Conversation):
+	case isSet(q.Conversation):
 		return refuse("conversation", "conversation is not supported, because conversations are not stored here. Send all of it in input.")
-	case given(q.Prompt):
+	case isSet(q.Prompt):
 		return refuse("prompt", "prompt template is not supported")
-	case given(q.History):
+	case isSet(q.History):
 		return refuse("previous_input_messages", "previous_input_messages is not supported")
 	}
 	return nil

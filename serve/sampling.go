@@ -16,17 +16,17 @@ type sampling struct {
 	Structured    json.RawMessage `json:"structured_outputs"`
 	BadWords      []string        `json:"bad_words"`
 	DecodeTokens  *tokenIDs       `json:"trace_decode_token_ids"` // generate API
-	ReturnIDs     toggle          `json:"return_token_ids"`
-	SkipSpecial   *toggle         `json:"skip_special_tokens"`
+	ReturnIDs     lenientBool     `json:"return_token_ids"`
+	SkipSpecial   *lenientBool    `json:"skip_special_tokens"`
 	ExtraArgs     forcing         `json:"extra_args"` // generate API
 	Xargs         forcing         `json:"vllm_xargs"` // other APIs
 	StopTokenIDs  tokenIDs        `json:"stop_token_ids"`
 	Stop          stops           `json:"stop"`
-	IncludeStop   toggle          `json:"include_stop_str_in_output"`
+	IncludeStop   lenientBool     `json:"include_stop_str_in_output"`
 	PromptLogprob json.RawMessage `json:"prompt_logprobs"`
 	Logprobs      json.RawMessage `json:"logprobs"`
 	TopLogprobs   json.RawMessage `json:"top_logprobs"` // chat APIs
-	AsIDs         toggle          `json:"return_tokens_as_token_ids"`
+	AsIDs         lenientBool     `json:"return_tokens_as_token_ids"`
 
 	logitParams
 
@@ -52,7 +52,7 @@ type forcing struct {
 // envelope holds the request fields that do not affect the tokens.
 type envelope struct {
 	Model          string         `json:"model"`
-	Stream         toggle         `json:"stream"`
+	Stream         lenientBool    `json:"stream"`
 	StreamOptions  *streamOptions `json:"stream_options"`
 	StreamInterval *integer       `json:"stream_interval"` // minimum tokens per chunk
 	Priority       *integer       `json:"priority"`
@@ -62,8 +62,8 @@ type envelope struct {
 }
 
 type streamOptions struct {
-	IncludeUsage toggle `json:"include_usage"`
-	Continuous   toggle `json:"continuous_usage_stats"` // report usage in every chunk
+	IncludeUsage lenientBool `json:"include_usage"`
+	Continuous   lenientBool `json:"continuous_usage_stats"` // report usage in every chunk
 }
 
 // salt isolates a request's prefix cache entries from requests with another salt.
@@ -85,7 +85,7 @@ func (s *salt) UnmarshalJSON(raw []byte) error {
 }
 
 // check validates the sampling parameters.
-func (s *Server) check(q *sampling) *failure {
+func (s *Server) check(q *sampling) *apiError {
 	above := math.SmallestNonzeroFloat64 // 0 is excluded
 	for _, r := range []struct {
 		field      string

@@ -72,7 +72,7 @@ func (b Bytes) Chat(messages, tools, _ json.RawMessage, generate bool) ([]uint32
 	}
 	for _, m := range list {
 		text += "<|" + m.Role + "|>\n" + m.Content
-		if given(m.ToolCalls) {
+		if isSet(m.ToolCalls) {
 			text += string(m.ToolCalls)
 		}
 		text += "\n"

@@ -7,7 +7,7 @@ type truncation struct {
 }
 
 // truncate applies q to a prompt.
-func (s *Server) truncate(prompt []uint32, q *truncation) ([]uint32, *failure) {
+func (s *Server) truncate(prompt []uint32, q *truncation) ([]uint32, *apiError) {
 	most := s.options.ContextTokens
 	switch {
 	case q.Side != "" && q.Side != "left" && q.Side != "right":

@@ -12,9 +12,9 @@ import (
 // These types coerce values as vLLM does: numbers may be quoted, integers may have a decimal point,
 // and booleans may be words or numbers.
 type (
-	integer int
-	number  float64
-	toggle  bool
+	integer     int
+	number      float64
+	lenientBool bool
 )
 
 // UnmarshalJSON implements [json.Unmarshaler].
@@ -44,7 +44,7 @@ func (i *integer) UnmarshalJSON(raw []byte) error {
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (t *toggle) UnmarshalJSON(raw []byte) error {
+func (t *lenientBool) UnmarshalJSON(raw []byte) error {
 	switch strings.ToLower(strings.Trim(string(raw), `"`)) {
 	case "null":
 	case "true", "1", "yes", "on", "y", "t":

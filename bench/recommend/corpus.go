@@ -116,7 +116,7 @@ type bench struct {
 }
 
 // begin gives the lab a runner that has counted no calls.
-func (b *bench) begin() *sweep.Lab {
+func (b *bench) begin() *sweep.TrialBuilder {
 	lab := b.space.Scope().Lab
 	lab.Runner = trial.NewRunner(0, &trial.Store{Dir: b.dir})
 	return lab
@@ -163,7 +163,7 @@ func (b *bench) cheapest(most float64) float64 {
 }
 
 // holds reports whether a candidate meets the target on the given traffic, and on the longer run if it needs one.
-func holds(lab *sweep.Lab, c space.Candidate) bool {
+func holds(lab *sweep.TrialBuilder, c space.Candidate) bool {
 	base, _, err := c.Configure()
 	if err != nil {
 		return false

@@ -111,7 +111,7 @@ func (q *asked) write(dir string) string {
 // list returns the space of the question on its log.
 func (q *asked) list(log string) *space.Space {
 	base := must(config.LoadBase(config.Sources{Trace: []string{log}, Set: q.set}))
-	lab := &sweep.Lab{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: q.attain}, Excerpts: true}
+	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: q.attain}, Excerpts: true}
 	scope := must(space.NewScope(must(lab, lab.Open(base, nil)), space.Constraints{Base: base, MaxGPUs: q.maxGPUs}))
 	return must(scope.List(context.Background(), nil))
 }

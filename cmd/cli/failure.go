@@ -95,7 +95,7 @@ type fleetShortage struct {
 func (e *fleetShortage) Unwrap() error { return e.error }
 
 // withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
-func withLayout(err error, lab *sweep.Lab, base *config.Base, grid sweep.Grid) error {
+func withLayout(err error, lab *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) error {
 	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
 	short, lacksMemory := errors.AsType[*capacity.Shortage](err)
 	if variesFleet || !lacksMemory {
@@ -107,7 +107,7 @@ func withLayout(err error, lab *sweep.Lab, base *config.Base, grid sweep.Grid) e
 }
 
 // addRemedies says in a sweep what would help servers that do not start, or that reject requests.
-func addRemedies(s *study.Sweep, lab *sweep.Lab, base *config.Base, grid sweep.Grid) {
+func addRemedies(s *study.Sweep, lab *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) {
 	if slo.OfFindings(s.Findings...).NoStart {
 		s.Repairs = space.Repairs(lab, base, grid)
 	} else if !s.Findings.Has("rejected") {

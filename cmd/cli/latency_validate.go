@@ -121,7 +121,7 @@ func (f *validateFlags) cases() ([]*accuracy.Case, error) {
 	if f.source == "" {
 		return cases, nil
 	}
-	chosen := lists.Where(cases, func(c *accuracy.Case) bool { return c.Source == f.source })
+	chosen := lists.Filter(cases, func(c *accuracy.Case) bool { return c.Source == f.source })
 	if chosen == nil {
 		sources := map[string]bool{}
 		for _, c := range cases {

@@ -180,12 +180,12 @@ func (f *studyFlags) base(cmd *cobra.Command, args []string, first ...config.Sho
 }
 
 // lab returns the lab of a command and its folder, which is not created yet.
-func (f *studyFlags) lab(cmd *cobra.Command, files, gpus []string) (*sweep.Lab, *sweep.Folder, error) {
+func (f *studyFlags) lab(cmd *cobra.Command, files, gpus []string) (*sweep.TrialBuilder, *sweep.Folder, error) {
 	target, err := f.target(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
-	lab := &sweep.Lab{Target: target, Prices: map[string]float64{}}
+	lab := &sweep.TrialBuilder{Target: target, Prices: map[string]float64{}}
 	if f.events.on() {
 		lab.Tell = f.events.tell
 	}
@@ -256,7 +256,7 @@ func isBuiltAlone(info *debug.BuildInfo) bool {
 }
 
 // begin creates the folder, and from then on lets a stop signal end the trials instead of the process.
-func (f *studyFlags) begin(cmd *cobra.Command, lab *sweep.Lab, folder *sweep.Folder, abort *aborter) error {
+func (f *studyFlags) begin(cmd *cobra.Command, lab *sweep.TrialBuilder, folder *sweep.Folder, abort *aborter) error {
 	if folder != nil {
 		abort.left = "interrupted: " + f.kept()
 	}

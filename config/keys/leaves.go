@@ -47,7 +47,7 @@ func Format(leaves []Leaf) []byte {
 	var open []string
 	for _, leaf := range leaves {
 		parts := strings.Split(leaf.Path, ".")
-		shared := lists.Common(open, parts)
+		shared := lists.CommonPrefixLen(open, parts)
 		for depth := shared; depth < len(parts); depth++ {
 			if b.Len() > 0 && (depth == shared || !isIndex(parts[depth-1])) {
 				b.WriteString("\n" + strings.Repeat("  ", depth))

@@ -21,7 +21,7 @@ func (r *Rank) admissible() int {
 // A request comes by one of four ways: admitHead, admitWithHistory, admitLoaded or admitReceived. Each asks
 // firstChunk and ends in startRunning, so a rule for all admissions belongs in those two.
 func (r *Rank) admit(st *step, fx *engine.Effects) {
-	st.served = len(st.chunks)
+	st.numRunningChunks = len(st.chunks)
 	if r.loads.lower != nil {
 		r.kv.registerPending(r.pass, afterAll) // a lookup in a lower tier must see the running requests' blocks
 	}
@@ -153,14 +153,14 @@ func (r *Rank) sameChunkNextPass(st *step) bool {
 // shortOf returns how many blocks are missing for q to take its hit and newBlocks more; 0 or less means that q fits.
 // The hit's evictable (Idle) blocks count as demand, because available() includes them until q takes them. The blocks
 // that are promised to loading requests are off limits. whole is as in [Rank.required].
-func (r *Rank) shortOf(q *request, hit prefix, newBlocks int32, whole bool) int32 {
+func (r *Rank) shortOf(q *request, hit cacheHit, newBlocks int32, whole bool) int32 {
 	return r.required(q, hit.tokens, hit.Blocks, newBlocks, whole) + hit.Idle + r.kv.owedToLoads - r.kv.available()
 }
 
 // staysShort reports whether the head of the queue, which does not fit, cannot fit before a running
 // request leaves.
-func (r *Rank) staysShort(q *request, hit prefix, st *step) bool {
-	h, isHybrid := r.kv.coordinator.(*hybrid)
+func (r *Rank) staysShort(q *request, hit cacheHit, st *step) bool {
+	h, isHybrid := r.kv.coordinator.(*hybridCoordinator)
 	switch {
 	case hit.Growing: // a longer hit needs fewer blocks
 		return false
@@ -264,7 +264,7 @@ func (r *Rank) admitReceived(s int32, st *step, fx *engine.Effects) bool {
 
 // beginLoad starts to load the blocks after the pool's hit, up to block found, from a lower tier. Under every rule set,
 // it returns false unless all known tokens of the request fit.
-func (r *Rank) beginLoad(s int32, hit prefix, found int32, st *step, fx *engine.Effects) bool {
+func (r *Rank) beginLoad(s int32, hit cacheHit, found int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
 	whole := r.loads.blocksOf(q)
 	from := hit.tokens / r.blockSize

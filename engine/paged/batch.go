@@ -14,7 +14,7 @@ import (
 // counts into those sums and out again. The requests in partials, such as prefills, are scheduled singly.
 type batch struct {
 	*rules
-	*roster
+	*requestTable
 	kv *manager
 
 	partials []int32 // running requests outside the decode set, in order

@@ -10,7 +10,7 @@ import (
 // decodes is the set of decoding requests. Each computes one token per pass, so a pass needs only
 // sums over them (docs/design/schedulers.md 10).
 type decodes struct {
-	all     *roster
+	all     *requestTable
 	n       int   // members
 	context int64 // sum of their known tokens at the start of the next pass
 	ends    marks // the members by the pass of their last token

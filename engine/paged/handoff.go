@@ -14,7 +14,7 @@ import (
 // reserves for all prompts that fit, but only while the waiting queue is empty.
 type handoffs struct {
 	*rules
-	*roster
+	*requestTable
 	kv      *manager
 	waiting *waitlist
 

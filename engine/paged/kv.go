@@ -25,22 +25,22 @@ type manager struct {
 // cache is the pool with its hashes and events, on which either coordinator works.
 type cache struct {
 	rules
-	*roster // only read
+	*requestTable // only read
 
 	pool   *kvcache.Pool
 	hasher blockHasher
 	log    blockLog
 }
 
-func newManager(s *engine.Settings, r rules, requests *roster) *manager {
+func newManager(s *engine.Settings, r rules, requests *requestTable) *manager {
 	m := &manager{}
-	m.cache = cache{rules: r, roster: requests, pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)}
+	m.cache = cache{rules: r, requestTable: requests, pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)}
 	m.hasher = blockHasher{blockSize: r.blockSize, hashesNextToken: r.hashesNextToken}
 	m.log = blockLog{pool: m.pool, passes: requests, blockSize: r.blockSize, caching: r.caching}
 	if s.Layout.Grouped() {
-		m.coordinator = &hybrid{cache: &m.cache, groups: kvcache.NewGroups(m.pool, groupRules(s, &r))}
+		m.coordinator = &hybridCoordinator{cache: &m.cache, groups: kvcache.NewGroups(m.pool, groupRules(s, &r))}
 	} else {
-		m.coordinator = &unitary{cache: &m.cache, demandByPass: make([]int32, s.BlockSize)}
+		m.coordinator = &unitaryCoordinator{cache: &m.cache, demandByPass: make([]int32, s.BlockSize)}
 		m.registerStep = r.blockSize
 	}
 	return m
@@ -99,8 +99,8 @@ func (m *manager) tokensBeforeShortage(n int) int64 {
 	return int64(int(m.available())/(n*groups)-1) * int64(tokens)
 }
 
-// prefix is a cache hit. Its blocks are counted over all KV cache groups.
-type prefix struct {
+// cacheHit is a cache hit. Its blocks are counted over all KV cache groups.
+type cacheHit struct {
 	kvcache.Hit
 	tokens       int32
 	loose        int32 // evictable blocks whose eviction can lower the request's demand
@@ -109,7 +109,7 @@ type prefix struct {
 
 // lookUp returns a request's prefix cache hit, and the largest usable hit in blocks of blockSize
 // (vLLM KVCacheManager.get_computed_blocks).
-func (m *manager) lookUp(q *request) (hit prefix, maxHitBlocks int32) {
+func (m *manager) lookUp(q *request) (hit cacheHit, maxHitBlocks int32) {
 	samples := q.outputs < q.maxOutputs
 	maxHitBlocks = q.numTokens() / m.blockSize
 	if samples && !m.usesFullHit { // the last token is computed for its logits, except in TensorRT-LLM

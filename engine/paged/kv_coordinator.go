@@ -2,8 +2,8 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// coordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitary] if all layers are full
-// attention, and a [hybrid] for a model with windows or states.
+// coordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are full
+// attention, and a [hybridCoordinator] for a model with windows or states.
 type coordinator interface {
 	blockLookup
 	blockDemand
@@ -15,11 +15,11 @@ type coordinator interface {
 // blockLookup finds cached prefixes.
 type blockLookup interface {
 	// longestHit is [manager.lookUp] within limit blocks of blockSize.
-	longestHit(q *request, limit int32) (hit prefix, maxHitBlocks int32)
+	longestHit(q *request, limit int32) (hit cacheHit, maxHitBlocks int32)
 	// lookUpFull returns a request's hit in the layers of full attention in pass p, up to limit blocks of blockSize.
-	lookUpFull(q *request, limit int32, p int) prefix
+	lookUpFull(q *request, limit int32, p int) cacheHit
 	// keptByLoad returns the part of a pool hit that a request keeps if it loads further blocks from a lower tier.
-	keptByLoad(q *request, hit prefix) prefix
+	keptByLoad(q *request, hit cacheHit) cacheHit
 	// usable converts n blocks of blockSize to tokens, rounded down to a position at which a hit can end.
 	usable(n int32) int32
 	// residentTokens is [manager.resident] within limit tokens.
@@ -52,12 +52,12 @@ type blockAllocation interface {
 	start(q *request)  // the request is admitted
 	forget(q *request) // the request leaves the rank
 	// allocateWithHit gives a waiting request the hit of its last lookup, and blocks for n tokens after it.
-	allocateWithHit(q *request, hit prefix, n int32)
+	allocateWithHit(q *request, hit cacheHit, n int32)
 	// allocateSlots gives a request the blocks for n tokens after the computed ones (vLLM allocate_slots).
 	allocateSlots(q *request, computed, n int32)
 	// reserve gives a request that does not run yet the hit of lookUpFull, and the further blocks that it needs to
 	// compute tokens [from, to). The KV of the earlier tokens will come from a load or a transfer.
-	reserve(q *request, hit prefix, from, to int32)
+	reserve(q *request, hit cacheHit, from, to int32)
 	unreserve(q *request)
 	share(q *request, blocks int32) // swaps a loading request's own blocks for cached ones; see [loads.Share]
 	// removeSkippedBlocks releases the blocks that a running request no longer needs, such as those
@@ -114,8 +114,8 @@ type blockCaching interface {
 	watchEvictions() // reports evictions to the block log from now on
 
 	// Each of these matters to one coordinator only.
-	registerPending(pass, order int)             // catches up on decoded blocks; see [unitary.registerPending]
-	align(q *request, computed, n int32) int32   // cuts a chunk at a Mamba state; see [hybrid.align]
-	markJunction(q *request, lower engine.Lower) // see [hybrid.markJunction]
-	completed(partials []int32)                  // passes have completed; see [hybrid.completed]
+	registerPending(pass, order int)             // catches up on decoded blocks; see [unitaryCoordinator.registerPending]
+	align(q *request, computed, n int32) int32   // cuts a chunk at a Mamba state; see [hybridCoordinator.align]
+	markJunction(q *request, lower engine.Lower) // see [hybridCoordinator.markJunction]
+	completed(partials []int32)                  // passes have completed; see [hybridCoordinator.completed]
 }

@@ -11,7 +11,7 @@ import (
 // scheduled, but routers and lower tiers may learn of it only once that pass has completed.
 type blockLog struct {
 	pool      *kvcache.Pool
-	passes    *roster // only its counts of passes are read
+	passes    *requestTable // only its counts of passes are read
 	blockSize int32
 	caching   bool
 

@@ -9,12 +9,12 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// hybrid is the [coordinator] for a model with sliding-window or Mamba layers, "windows or states" for short (vLLM
+// hybridCoordinator is the [coordinator] for a model with sliding-window or Mamba layers, "windows or states" for short (vLLM
 // HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group, and
 // [kvcache.Groups] has the rules for these tables. hybrid translates the scheduler's requests into token positions for
 // Groups. It tracks the tokens in flight, because a window or state may be released only behind tokens whose pass has
 // completed. The interfaces in kv_coordinator.go describe the methods.
-type hybrid struct {
+type hybridCoordinator struct {
 	*cache
 	groups *kvcache.Groups
 	due    marks      // the next pass in which the tables of each decoding request change
@@ -49,21 +49,21 @@ func groupRules(s *engine.Settings, r *rules) kvcache.GroupRules {
 	return g
 }
 
-func (h *hybrid) begin() {
+func (h *hybridCoordinator) begin() {
 	h.pool.At(h.pass)
 	h.groups.Begin()
 	h.now = h.now[:0]
 }
 
-func (h *hybrid) end()            { h.groups.End() }
-func (h *hybrid) watchEvictions() { h.groups.Watch(h.log.evicted) }
+func (h *hybridCoordinator) end()            { h.groups.End() }
+func (h *hybridCoordinator) watchEvictions() { h.groups.Watch(h.log.evicted) }
 
-func (*hybrid) onlyGrows() bool                                { return false }
-func (*hybrid) share(*request, int32)                          {}
-func (*hybrid) allocateRound([]outcome, int32) (took, ok bool) { return false, false }
+func (*hybridCoordinator) onlyGrows() bool                                { return false }
+func (*hybridCoordinator) share(*request, int32)                          {}
+func (*hybridCoordinator) allocateRound([]outcome, int32) (took, ok bool) { return false, false }
 
 // tablesOf returns the tables of a request, which it opens at the first call.
-func (h *hybrid) tablesOf(q *request) *kvcache.Table {
+func (h *hybridCoordinator) tablesOf(q *request) *kvcache.Table {
 	if q.tables != nil {
 		return &q.tables.Table
 	}
@@ -82,37 +82,37 @@ func (h *hybrid) tablesOf(q *request) *kvcache.Table {
 }
 
 // forget recycles the tables of a request that leaves the rank.
-func (h *hybrid) forget(q *request) {
+func (h *hybridCoordinator) forget(q *request) {
 	if q.tables != nil {
 		h.spare = append(h.spare, q.tables)
 	}
 }
 
-func prefixOf(p kvcache.GroupHit) prefix {
+func prefixOf(p kvcache.GroupHit) cacheHit {
 	hit := kvcache.Hit{Blocks: p.Blocks, Idle: p.Idle, Growing: p.Growing}
-	return prefix{Hit: hit, tokens: int32(p.Tokens), loose: p.Loose, statePending: p.Fresh}
+	return cacheHit{Hit: hit, tokens: int32(p.Tokens), loose: p.Loose, statePending: p.Fresh}
 }
 
-func (h *hybrid) longestHit(q *request, limit int32) (prefix, int32) {
+func (h *hybridCoordinator) longestHit(q *request, limit int32) (cacheHit, int32) {
 	tokens := h.usable(limit)
 	return prefixOf(h.groups.Find(h.tablesOf(q), int(tokens))), tokens / h.blockSize
 }
 
-func (h *hybrid) lookUpFull(q *request, limit int32, _ int) prefix {
+func (h *hybridCoordinator) lookUpFull(q *request, limit int32, _ int) cacheHit {
 	return prefixOf(h.groups.FindFull(h.tablesOf(q), int(limit*h.blockSize)))
 }
 
 // keptByLoad keeps only the blocks of full attention. The load brings the windows and states for its own end.
-func (h *hybrid) keptByLoad(q *request, hit prefix) prefix {
+func (h *hybridCoordinator) keptByLoad(q *request, hit cacheHit) cacheHit {
 	return h.lookUpFull(q, hit.tokens/h.blockSize, h.pass)
 }
 
-func (h *hybrid) usable(n int32) int32 {
+func (h *hybridCoordinator) usable(n int32) int32 {
 	tokens := n * h.blockSize
 	return tokens - tokens%int32(h.groups.Unit())
 }
 
-func (h *hybrid) residentTokens(hashes []uint64, limit int) int {
+func (h *hybridCoordinator) residentTokens(hashes []uint64, limit int) int {
 	return h.groups.Resident(hashes, limit)
 }
 
@@ -121,29 +121,31 @@ func (q *request) chunk(computed, n int32) kvcache.Chunk {
 	return kvcache.Chunk{Start: int(computed), End: int(computed) + int(n), Last: int(max(q.prompt, q.numTokens()-1))}
 }
 
-func (h *hybrid) blocksToAllocate(q *request, computed, n int32) int32 {
+func (h *hybridCoordinator) blocksToAllocate(q *request, computed, n int32) int32 {
 	return int32(h.groups.Demand(&q.tables.Table, q.chunk(computed, n)))
 }
 
-func (h *hybrid) wholeDemand(q *request, computed, _ int32) int32 {
+func (h *hybridCoordinator) wholeDemand(q *request, computed, _ int32) int32 {
 	return int32(h.groups.WholeDemand(&q.tables.Table, q.chunk(computed, q.numTokens()-computed)))
 }
 
-func (h *hybrid) peakBlocks(tokens int32) int32 {
+func (h *hybridCoordinator) peakBlocks(tokens int32) int32 {
 	return int32(min(h.groups.Most(int(tokens)), math.MaxInt32))
 }
 
-func (h *hybrid) decodingBlocks(prompt, tokens int) int { return h.groups.Decoding(prompt, tokens) }
-func (h *hybrid) steadyGrowth() (tokens, blocks int)    { return h.groups.Steady() }
+func (h *hybridCoordinator) decodingBlocks(prompt, tokens int) int {
+	return h.groups.Decoding(prompt, tokens)
+}
+func (h *hybridCoordinator) steadyGrowth() (tokens, blocks int) { return h.groups.Steady() }
 
-func (h *hybrid) receiving(from, to int32) int32 {
+func (h *hybridCoordinator) receiving(from, to int32) int32 {
 	return int32(h.groups.Receiving(int(from), int(to)))
 }
 
 // staysShort reports whether a waiting request that lacks short blocks will still lack some until a running request
 // leaves. It assumes the best case: evictions lower the demand by all of hit.loose, and every running request returns
 // all the window and state blocks that it can.
-func (h *hybrid) staysShort(short int32, hit prefix) bool {
+func (h *hybridCoordinator) staysShort(short int32, hit cacheHit) bool {
 	short -= hit.loose
 	for s := h.running.head; s != none && short > 0; s = h.requests[s].next {
 		short -= int32(h.groups.Spare(&h.requests[s].tables.Table, h.depth-1))
@@ -153,7 +155,7 @@ func (h *hybrid) staysShort(short int32, hit prefix) bool {
 
 // align shortens a chunk of n tokens so that recurrent states can be cached. It may leave nothing
 // (vLLM _mamba_block_aligned_split).
-func (h *hybrid) align(q *request, computed, n int32) int32 {
+func (h *hybridCoordinator) align(q *request, computed, n int32) int32 {
 	if n == 0 || q.state == decoding {
 		return n
 	}
@@ -180,20 +182,20 @@ func (q *request) completedTokens(p, done int) int {
 }
 
 // noteInFlight notes that a request computes n tokens in pass p.
-func (h *hybrid) noteInFlight(q *request, p int, n int32) {
+func (h *hybridCoordinator) noteInFlight(q *request, p int, n int32) {
 	t := q.tables
 	t.inFlight = slices.DeleteFunc(t.inFlight, func(f chunkInFlight) bool { return f.pass < h.done })
 	t.inFlight = append(t.inFlight, chunkInFlight{p, n})
 }
 
-func (h *hybrid) start(q *request) { q.tables.inFlight = q.tables.inFlight[:0] }
+func (h *hybridCoordinator) start(q *request) { q.tables.inFlight = q.tables.inFlight[:0] }
 
-func (h *hybrid) allocateWithHit(q *request, hit prefix, n int32) {
+func (h *hybridCoordinator) allocateWithHit(q *request, hit cacheHit, n int32) {
 	h.groups.Take(&q.tables.Table, int(hit.tokens))
 	h.allocateSlots(q, hit.tokens, n)
 }
 
-func (h *hybrid) allocateSlots(q *request, computed, n int32) {
+func (h *hybridCoordinator) allocateSlots(q *request, computed, n int32) {
 	if q.state == decoding {
 		h.decode(q, h.pass)
 	} else {
@@ -201,18 +203,18 @@ func (h *hybrid) allocateSlots(q *request, computed, n int32) {
 	}
 }
 
-func (h *hybrid) reserve(q *request, _ prefix, from, to int32) {
+func (h *hybridCoordinator) reserve(q *request, _ cacheHit, from, to int32) {
 	q.reserved = h.receiving(from, to)
 	h.groups.Receive(&q.tables.Table, int(from), int(to))
 }
 
-func (h *hybrid) unreserve(q *request) { h.groups.Release(&q.tables.Table, 0, 0, false) }
+func (h *hybridCoordinator) unreserve(q *request) { h.groups.Release(&q.tables.Table, 0, 0, false) }
 
-func (h *hybrid) removeSkippedBlocks(q *request) {
+func (h *hybridCoordinator) removeSkippedBlocks(q *request) {
 	h.groups.Trim(&q.tables.Table, q.completedTokens(h.pass, h.done))
 }
 
-func (h *hybrid) free(q *request, why freeReason, heldAt, storedIn int) {
+func (h *hybridCoordinator) free(q *request, why freeReason, heldAt, storedIn int) {
 	done := h.done
 	if why == finished { // none of a finished request's tokens counts as in flight
 		done = heldAt
@@ -227,7 +229,7 @@ func (h *hybrid) free(q *request, why freeReason, heldAt, storedIn int) {
 }
 
 // registerGroups caches the blocks among q's first n tokens at once, and queues their block events.
-func (h *hybrid) registerGroups(q *request, n int, pass int) {
+func (h *hybridCoordinator) registerGroups(q *request, n int, pass int) {
 	t := &q.tables.Table
 	hashable := math.MaxInt
 	if h.tokensOnCompletion {
@@ -244,16 +246,20 @@ func (h *hybrid) registerGroups(q *request, n int, pass int) {
 	}
 }
 
-func (h *hybrid) register(q *request, n int32, pass int)      { h.registerGroups(q, int(n), pass) }
-func (h *hybrid) registerKnown(q *request, n int32, pass int) { h.registerGroups(q, int(n), pass) }
-func (*hybrid) registerPending(_, _ int)                      {}
+func (h *hybridCoordinator) register(q *request, n int32, pass int) {
+	h.registerGroups(q, int(n), pass)
+}
+func (h *hybridCoordinator) registerKnown(q *request, n int32, pass int) {
+	h.registerGroups(q, int(n), pass)
+}
+func (*hybridCoordinator) registerPending(_, _ int) {}
 
-func (h *hybrid) scheduled(q *request, n int32) {
+func (h *hybridCoordinator) scheduled(q *request, n int32) {
 	h.noteInFlight(q, h.pass, n)
 	h.register(q, q.computed, h.pass)
 }
 
-func (h *hybrid) loaded(q *request) {
+func (h *hybridCoordinator) loaded(q *request) {
 	t := &q.tables.Table
 	at := int(q.computed)
 	h.groups.Receive(t, at, at)
@@ -263,7 +269,7 @@ func (h *hybrid) loaded(q *request) {
 
 // markJunction notes where a lower tier's hit in full attention ends, if the tier lacks the windows and states there.
 // The request will cache them at that position, its junction (vLLM 0.35 _maybe_register_shared_prefix_junction).
-func (h *hybrid) markJunction(q *request, lower engine.Lower) {
+func (h *hybridCoordinator) markJunction(q *request, lower engine.Lower) {
 	if b, ok := lower.(engine.Brancher); ok {
 		h.groups.Branch(&q.tables.Table, int(b.Unresumable()*h.blockSize))
 	}
@@ -271,7 +277,7 @@ func (h *hybrid) markJunction(q *request, lower engine.Lower) {
 
 // completed caches the newest token of each decoding request that has missed a pass, and is therefore partial. That
 // token was still in flight when the request last registered its blocks.
-func (h *hybrid) completed(partials []int32) {
+func (h *hybridCoordinator) completed(partials []int32) {
 	if h.tokensOnCompletion {
 		return
 	}

@@ -3,10 +3,10 @@ package paged
 import "slices"
 
 // With sliding windows or Mamba states, decoding requests return blocks as well as take them, and the order of the two
-// decides what is evicted. Sums cannot capture that order. So a [hybrid] works out the next pass in which each
+// decides what is evicted. Sums cannot capture that order. So a [hybridCoordinator] works out the next pass in which each
 // request's block tables change, where the request is "due", and visits it only then, in running order.
 
-func (h *hybrid) join(s int32) {
+func (h *hybridCoordinator) join(s int32) {
 	q := h.requests[s]
 	q.tables.slot = s
 	q.tables.due = -1
@@ -14,14 +14,14 @@ func (h *hybrid) join(s int32) {
 }
 
 // leave notes the tokens that the request may still have in flight. They are not tracked while it is in the decode set.
-func (h *hybrid) leave(q *request, p int) {
+func (h *hybridCoordinator) leave(q *request, p int) {
 	for pass := max(q.joinPass, p-h.depth); pass < p; pass++ {
 		h.noteInFlight(q, pass, 1)
 	}
 }
 
 // decode updates the tables of a decoding request for pass p, and notes when they change next.
-func (h *hybrid) decode(q *request, p int) {
+func (h *hybridCoordinator) decode(q *request, p int) {
 	t := q.tables
 	done := max(h.done, p-h.depth+1) // passes complete by then, if as many as possible are in flight
 	computed := q.computedAt(p)
@@ -36,7 +36,7 @@ func (h *hybrid) decode(q *request, p int) {
 }
 
 // visitAt makes p the pass in which a request is due. Its earlier mark in the heap becomes stale.
-func (h *hybrid) visitAt(q *request, p int) {
+func (h *hybridCoordinator) visitAt(q *request, p int) {
 	if t := q.tables; t.due != p {
 		t.due = p
 		h.due.push(mark{p, q.order, t.slot})
@@ -44,7 +44,7 @@ func (h *hybrid) visitAt(q *request, p int) {
 }
 
 // nextDue returns the decoding request whose tables change next, or nil.
-func (h *hybrid) nextDue() *request {
+func (h *hybridCoordinator) nextDue() *request {
 	for ; len(h.due) > 0; h.due.pop() {
 		e := h.due[0]
 		if q := h.requests[e.slot]; e.isOf(q) && q.tables.due == e.pass {
@@ -56,11 +56,11 @@ func (h *hybrid) nextDue() *request {
 
 // drained reports whether fewer passes are in flight than decode assumed when it worked out the due passes. Tokens have
 // then completed sooner, so the tables of any request may change now.
-func (h *hybrid) drained() bool { return h.pass-h.done < h.depth-1 }
+func (h *hybridCoordinator) drained() bool { return h.pass-h.done < h.depth-1 }
 
 // decodeDemand moves the requests that are due in the next pass to h.now, and returns how many blocks they may take.
 // The caller must then serve them: by allocateForAll, or by a walk, which visits every running request.
-func (h *hybrid) decodeDemand() (blocks int32) {
+func (h *hybridCoordinator) decodeDemand() (blocks int32) {
 	if h.drained() {
 		return h.size() + 1 // more than can be available, which forces a walk
 	}
@@ -74,14 +74,14 @@ func (h *hybrid) decodeDemand() (blocks int32) {
 }
 
 // decodeBefore serves the requests in h.now that precede a place in the running list.
-func (h *hybrid) decodeBefore(order int) {
+func (h *hybridCoordinator) decodeBefore(order int) {
 	for n := len(h.now); n > 0 && h.now[n-1].order < order; n-- {
 		h.decode(h.now[n-1], h.pass)
 		h.now = h.now[:n-1]
 	}
 }
 
-func (h *hybrid) allocateForAll(_ int32, partials, wants []int32, compute func(s, n int32)) {
+func (h *hybridCoordinator) allocateForAll(_ int32, partials, wants []int32, compute func(s, n int32)) {
 	for i, want := range wants {
 		if want == 0 {
 			continue
@@ -95,7 +95,7 @@ func (h *hybrid) allocateForAll(_ int32, partials, wants []int32, compute func(s
 	h.decodeBefore(afterAll)
 }
 
-func (h *hybrid) allocateStretch(n, _ int) {
+func (h *hybridCoordinator) allocateStretch(n, _ int) {
 	for q := h.nextDue(); q != nil && q.tables.due < h.pass+n; q = h.nextDue() {
 		h.pool.At(q.tables.due)
 		h.decode(q, q.tables.due)
@@ -105,7 +105,7 @@ func (h *hybrid) allocateStretch(n, _ int) {
 
 // beforeShortage returns a lower bound, since it counts no returned blocks. It takes the better of two: the passes for
 // which each member's even share of the available blocks lasts, and the passes until the first request is due.
-func (h *hybrid) beforeShortage(limit, members int) int {
+func (h *hybridCoordinator) beforeShortage(limit, members int) int {
 	if h.drained() {
 		return 0
 	}
@@ -113,4 +113,4 @@ func (h *hybrid) beforeShortage(limit, members int) int {
 	return min(limit, max(int(h.available())/(members*groups)*tokens, h.nextDue().tables.due-h.pass))
 }
 
-func (*hybrid) beforeGrowth(int) int { return 0 }
+func (*hybridCoordinator) beforeGrowth(int) int { return 0 }

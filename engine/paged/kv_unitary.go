@@ -2,78 +2,78 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// unitary is the [coordinator] for a model whose layers are all full attention (vLLM UnitaryKVCacheCoordinator).
+// unitaryCoordinator is the [coordinator] for a model whose layers are all full attention (vLLM UnitaryKVCacheCoordinator).
 // A running request only takes blocks, and their number follows from its tokens, so it needs no block table.
 // The request's lease covers the blocks that it has registered; its other blocks are only a count in the pool.
 // The interfaces in kv_coordinator.go describe the methods.
-type unitary struct {
+type unitaryCoordinator struct {
 	*cache
 	demandByPass  []int32 // decoding requests that take a block, by pass number modulo the block size
 	growing       int     // running requests whose generated blocks others may look up
 	pendingBlocks []pendingBlock
 }
 
-func (u *unitary) begin()                             { u.pool.At(u.pass) }
-func (u *unitary) watchEvictions()                    { u.pool.Watch(u.log.evicted) }
-func (u *unitary) usable(n int32) int32               { return n * u.blockSize }
-func (u *unitary) peakBlocks(tokens int32) int32      { return u.blocks(tokens) }
-func (u *unitary) receiving(_, to int32) int32        { return u.blocks(to) }
-func (u *unitary) steadyGrowth() (tokens, blocks int) { return int(u.blockSize), 1 }
-func (*unitary) onlyGrows() bool                      { return true }
+func (u *unitaryCoordinator) begin()                             { u.pool.At(u.pass) }
+func (u *unitaryCoordinator) watchEvictions()                    { u.pool.Watch(u.log.evicted) }
+func (u *unitaryCoordinator) usable(n int32) int32               { return n * u.blockSize }
+func (u *unitaryCoordinator) peakBlocks(tokens int32) int32      { return u.blocks(tokens) }
+func (u *unitaryCoordinator) receiving(_, to int32) int32        { return u.blocks(to) }
+func (u *unitaryCoordinator) steadyGrowth() (tokens, blocks int) { return int(u.blockSize), 1 }
+func (*unitaryCoordinator) onlyGrows() bool                      { return true }
 
 // These matter only with windows or states.
-func (*unitary) end()                                     {}
-func (*unitary) forget(*request)                          {}
-func (*unitary) removeSkippedBlocks(*request)             {}
-func (*unitary) markJunction(*request, engine.Lower)      {}
-func (*unitary) completed([]int32)                        {}
-func (*unitary) align(_ *request, _, n int32) int32       { return n }
-func (*unitary) keptByLoad(_ *request, hit prefix) prefix { return hit }
+func (*unitaryCoordinator) end()                                         {}
+func (*unitaryCoordinator) forget(*request)                              {}
+func (*unitaryCoordinator) removeSkippedBlocks(*request)                 {}
+func (*unitaryCoordinator) markJunction(*request, engine.Lower)          {}
+func (*unitaryCoordinator) completed([]int32)                            {}
+func (*unitaryCoordinator) align(_ *request, _, n int32) int32           { return n }
+func (*unitaryCoordinator) keptByLoad(_ *request, hit cacheHit) cacheHit { return hit }
 
-func (u *unitary) longestHit(q *request, limit int32) (prefix, int32) {
+func (u *unitaryCoordinator) longestHit(q *request, limit int32) (cacheHit, int32) {
 	return u.lookUpFull(q, limit, u.pass), limit
 }
 
-func (u *unitary) lookUpFull(q *request, limit int32, p int) prefix {
+func (u *unitaryCoordinator) lookUpFull(q *request, limit int32, p int) cacheHit {
 	if u.caching {
 		u.hasher.hashBlocks(q, u.offloadBlocks(q)) // hash the known content, and unknown content only where needed
 	}
 	hit := u.match(q.lease.Words, limit, p)
-	return prefix{Hit: hit, tokens: hit.Blocks * u.blockSize}
+	return cacheHit{Hit: hit, tokens: hit.Blocks * u.blockSize}
 }
 
-func (u *unitary) residentTokens(hashes []uint64, limit int) int {
+func (u *unitaryCoordinator) residentTokens(hashes []uint64, limit int) int {
 	return int(u.match(hashes, int32(limit/int(u.blockSize)), u.pass-1).Blocks * u.blockSize)
 }
 
-func (u *unitary) blocksToAllocate(q *request, computed, n int32) int32 {
+func (u *unitaryCoordinator) blocksToAllocate(q *request, computed, n int32) int32 {
 	return u.held(q, u.withLookahead(computed+n)) - u.held(q, computed)
 }
 
-func (u *unitary) wholeDemand(q *request, _, owned int32) int32 {
+func (u *unitaryCoordinator) wholeDemand(q *request, _, owned int32) int32 {
 	return u.blocks(q.numTokens()) - owned
 }
 
-func (u *unitary) decodingBlocks(_, tokens int) int {
+func (u *unitaryCoordinator) decodingBlocks(_, tokens int) int {
 	return int(u.blocks(u.withLookahead(int32(tokens))))
 }
 
-func (u *unitary) start(q *request) {
+func (u *unitaryCoordinator) start(q *request) {
 	q.registered = 0
 	if q.lease.Grows { // others may look up the blocks that it generates
 		u.growing++
 	}
 }
 
-func (u *unitary) allocateWithHit(q *request, hit prefix, n int32) {
+func (u *unitaryCoordinator) allocateWithHit(q *request, hit cacheHit, n int32) {
 	u.pool.Take(&q.lease, hit.Hit, u.blocksToAllocate(q, hit.tokens, n))
 }
 
-func (u *unitary) allocateSlots(q *request, computed, n int32) {
+func (u *unitaryCoordinator) allocateSlots(q *request, computed, n int32) {
 	u.pool.Grow(u.blocksToAllocate(q, computed, n))
 }
 
-func (u *unitary) allocateRound(list []outcome, n int32) (took, ok bool) {
+func (u *unitaryCoordinator) allocateRound(list []outcome, n int32) (took, ok bool) {
 	need := int32(0)
 	for i := range list {
 		if q := u.requests[list[i].slot]; u.outgrows(q, n) {
@@ -85,21 +85,23 @@ func (u *unitary) allocateRound(list []outcome, n int32) (took, ok bool) {
 }
 
 // share releases the blocks of a loading request and takes as many again, this time with its current hit.
-func (u *unitary) share(q *request, blocks int32) {
+func (u *unitaryCoordinator) share(q *request, blocks int32) {
 	u.unreserve(q)
 	hit := u.lookUpFull(q, blocks, u.pass-1)
 	u.pool.Take(&q.lease, hit.Hit, q.reserved-hit.Blocks)
 }
 
-func (u *unitary) reserve(q *request, hit prefix, from, to int32) {
+func (u *unitaryCoordinator) reserve(q *request, hit cacheHit, from, to int32) {
 	q.reserved = u.receiving(from, to)
 	u.pool.Take(&q.lease, hit.Hit, q.reserved-hit.Blocks)
 }
 
-func (u *unitary) unreserve(q *request) { u.pool.Release(&q.lease, q.reserved, q.lease.Registered()) }
-func (u *unitary) loaded(q *request)    { u.pool.Register(&q.lease, q.computed/u.blockSize) }
+func (u *unitaryCoordinator) unreserve(q *request) {
+	u.pool.Release(&q.lease, q.reserved, q.lease.Registered())
+}
+func (u *unitaryCoordinator) loaded(q *request) { u.pool.Register(&q.lease, q.computed/u.blockSize) }
 
-func (u *unitary) free(q *request, why freeReason, heldAt, storedIn int) {
+func (u *unitaryCoordinator) free(q *request, why freeReason, heldAt, storedIn int) {
 	held := u.held(q, q.computedAt(heldAt))        // all its blocks
 	full := u.cacheableAt(q, heldAt) / u.blockSize // those that stay in the cache
 	if why == preempted && u.caching {             // cache its private blocks too, so that it can hit them when it resumes
@@ -115,7 +117,7 @@ func (u *unitary) free(q *request, why freeReason, heldAt, storedIn int) {
 	u.pool.Release(&q.lease, held, full)
 }
 
-func (u *unitary) register(q *request, n int32, pass int) {
+func (u *unitaryCoordinator) register(q *request, n int32, pass int) {
 	full := n / u.blockSize
 	if q.outputSeq == nil { // nobody can look up its output, which therefore has no hashes
 		full = min(full, int32(len(q.lease.Words)))
@@ -125,7 +127,7 @@ func (u *unitary) register(q *request, n int32, pass int) {
 	u.log.queueEvent(engine.Stored, q, from, full, pass)
 }
 
-func (u *unitary) registerKnown(q *request, n int32, pass int) {
+func (u *unitaryCoordinator) registerKnown(q *request, n int32, pass int) {
 	n = min(n, u.hasher.hashableTokens(q))
 	if n-q.registered >= u.blockSize { // at least one more block is full
 		q.registered = n - n%u.blockSize
@@ -133,7 +135,7 @@ func (u *unitary) registerKnown(q *request, n int32, pass int) {
 	}
 }
 
-func (u *unitary) scheduled(q *request, _ int32) {
+func (u *unitaryCoordinator) scheduled(q *request, _ int32) {
 	if u.tokensOnCompletion { // it keeps its draft blocks even if the drafts are rejected
 		q.reserved = u.held(q, u.withLookahead(q.computed))
 		u.registerKnown(q, q.computed, u.pass)

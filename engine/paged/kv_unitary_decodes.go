@@ -1,13 +1,13 @@
 package paged
 
-// Decoding requests take a block every blockSize passes, so a [unitary] keeps their demand by the
+// Decoding requests take a block every blockSize passes, so a [unitaryCoordinator] keeps their demand by the
 // pass number modulo the block size, and allocates for many passes at once.
 
-func (u *unitary) join(s int32)            { u.demandByPass[u.residue(u.requests[s])]++ }
-func (u *unitary) leave(q *request, _ int) { u.demandByPass[u.residue(q)]-- }
-func (u *unitary) decodeDemand() int32     { return u.demandByPass[u.pass%len(u.demandByPass)] }
+func (u *unitaryCoordinator) join(s int32)            { u.demandByPass[u.residue(u.requests[s])]++ }
+func (u *unitaryCoordinator) leave(q *request, _ int) { u.demandByPass[u.residue(q)]-- }
+func (u *unitaryCoordinator) decodeDemand() int32     { return u.demandByPass[u.pass%len(u.demandByPass)] }
 
-func (u *unitary) allocateForAll(need int32, partials, wants []int32, compute func(s, n int32)) {
+func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32, compute func(s, n int32)) {
 	u.pool.Grow(need)
 	for i, want := range wants {
 		if want != 0 {
@@ -18,7 +18,7 @@ func (u *unitary) allocateForAll(need int32, partials, wants []int32, compute fu
 
 // allocateStretch allocates for n passes. In each whole cycle of blockSize passes, every member takes one block, so
 // only the remaining passes have to be looked up.
-func (u *unitary) allocateStretch(n, members int) {
+func (u *unitaryCoordinator) allocateStretch(n, members int) {
 	bs := len(u.demandByPass)
 	if u.log.on { // block events are on, so each eviction must be tied to its own pass
 		for p, at := u.pass, u.pass%bs; p < u.pass+n; p, at = p+1, at+1 {
@@ -45,7 +45,7 @@ func (u *unitary) allocateStretch(n, members int) {
 	u.pool.Grow(int32(grow))
 }
 
-func (u *unitary) beforeShortage(limit, members int) int {
+func (u *unitaryCoordinator) beforeShortage(limit, members int) int {
 	bs := len(u.demandByPass)
 	free := int(u.pool.Available())
 	mostPerMember := (limit + bs - 1) / bs // one block in each cycle of bs passes, rounded up
@@ -66,7 +66,7 @@ func (u *unitary) beforeShortage(limit, members int) int {
 	return limit
 }
 
-func (u *unitary) beforeGrowth(limit int) (n int) {
+func (u *unitaryCoordinator) beforeGrowth(limit int) (n int) {
 	for at := u.pass % len(u.demandByPass); n < limit && u.demandByPass[at] == 0; n++ {
 		at++
 		if at == len(u.demandByPass) {
@@ -78,7 +78,7 @@ func (u *unitary) beforeGrowth(limit int) (n int) {
 
 // residue returns the pass number, modulo the block size, at which a decoding request needs a new block: its computed
 // tokens then fill whole blocks.
-func (u *unitary) residue(q *request) int {
+func (u *unitaryCoordinator) residue(q *request) int {
 	bs := int(u.blockSize)
 	return ((q.joinPass-int(q.computed))%bs + bs) % bs
 }

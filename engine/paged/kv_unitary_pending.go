@@ -25,7 +25,7 @@ const afterAll = math.MaxInt
 
 // registerPending registers, in order, the generated blocks that count as cached by the time the request at
 // position order is scheduled for pass.
-func (u *unitary) registerPending(pass, order int) {
+func (u *unitaryCoordinator) registerPending(pass, order int) {
 	if u.growing == 0 { // no running request has an output that others may look up
 		return
 	}
@@ -51,7 +51,7 @@ func (u *unitary) registerPending(pass, order int) {
 // appendPending appends the blocks of the request in slot s that count as cached by (pass, order). Under asynchronous
 // scheduling, a block's last token is known only one step after the pass that computes it. The block is cached when
 // that step serves the request, or at the end of that step if the request has stopped decoding.
-func (u *unitary) appendPending(list []pendingBlock, s int32, pass, order int) []pendingBlock {
+func (u *unitaryCoordinator) appendPending(list []pendingBlock, s int32, pass, order int) []pendingBlock {
 	q := u.requests[s]
 	for b := q.lease.Registered(); int(b) < len(q.lease.Words); b++ {
 		last := q.joinPass + int((b+1)*u.blockSize-q.computed) - 1 // the pass that computes the block's last token
@@ -72,7 +72,7 @@ func (u *unitary) appendPending(list []pendingBlock, s int32, pass, order int) [
 
 // match finds the cached prefix as admission sees it in pass p, after the running requests have
 // been scheduled.
-func (u *unitary) match(hashes []uint64, limit int32, p int) kvcache.Hit {
+func (u *unitaryCoordinator) match(hashes []uint64, limit int32, p int) kvcache.Hit {
 	hit := u.pool.Match(hashes, limit)
 	if !hit.Growing { // no decoding request is extending this prefix
 		return hit
@@ -85,7 +85,7 @@ func (u *unitary) match(hashes []uint64, limit int32, p int) kvcache.Hit {
 // p. Other requests can hit the full blocks among them. Under asynchronous scheduling, a decoded
 // token is still unknown when the pass that computes its KV is scheduled, so its block becomes
 // cacheable only when that pass completes.
-func (u *unitary) cacheableAt(q *request, p int) int32 {
+func (u *unitaryCoordinator) cacheableAt(q *request, p int) int32 {
 	if u.tokensOnCompletion { // such requests register as they go, and leave nothing pending
 		return q.registered
 	}

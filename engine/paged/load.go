@@ -13,7 +13,7 @@ import (
 // that it needs (blocksOf) beyond those that it holds (request.reserved).
 type loads struct {
 	*rules
-	*roster
+	*requestTable
 	kv      *manager
 	waiting *waitlist
 

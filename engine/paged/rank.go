@@ -13,9 +13,9 @@ import (
 // their own state and never call back into Rank.
 type Rank struct {
 	rules
-	roster  // requests, running, pass, done
-	kv      *manager
-	waiting waitlist
+	requestTable // requests, running, pass, done
+	kv           *manager
+	waiting      waitlist
 	frontEnd
 	batch // partials, decodes, step, inFlight, spec
 	loads
@@ -44,16 +44,16 @@ var (
 func New(s *engine.Settings) *Rank {
 	r := &Rank{rules: rulesOf(s), interval: s.PrefillScheduleInterval}
 	r.running = list{head: none, tail: none}
-	r.kv = newManager(s, r.rules, &r.roster)
-	r.waiting = waitlist{queue: &fcfsQueue{}, all: &r.roster}
+	r.kv = newManager(s, r.rules, &r.requestTable)
+	r.waiting = waitlist{queue: &fcfsQueue{}, all: &r.requestTable}
 	if r.byPriority {
 		r.waiting.queue = &priorityQueue{less: r.moreUrgent}
 	}
 	r.frontEnd = frontEnd{&r.rules, r.kv}
-	r.batch = batch{rules: &r.rules, roster: &r.roster, kv: r.kv, decodes: decodes{all: &r.roster}}
+	r.batch = batch{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, decodes: decodes{all: &r.requestTable}}
 	r.computeInStep = func(s, n int32) { r.batch.compute(s, n, &r.step) }
-	r.loads = loads{rules: &r.rules, roster: &r.roster, kv: r.kv, waiting: &r.waiting}
-	r.handoffs = handoffs{rules: &r.rules, roster: &r.roster, kv: r.kv, waiting: &r.waiting}
+	r.loads = loads{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
+	r.handoffs = handoffs{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
 	if s.Speculative != nil {
 		r.Speculate(s.Speculative.NewAcceptance(0))
 	}

@@ -2,9 +2,9 @@ package paged
 
 import "slices"
 
-// roster holds a rank's requests and counts its passes. The scheduler changes it, and the KV cache
+// requestTable holds a rank's requests and counts its passes. The scheduler changes it, and the KV cache
 // manager reads it.
-type roster struct {
+type requestTable struct {
 	requests []*request          // by slot
 	slabs    []*[slabLen]request // backing storage, so that growth never copies a request
 	unused   []int32             // free slots
@@ -19,7 +19,7 @@ type roster struct {
 const slabLen = 32
 
 // allocSlot returns the most recently freed slot, or a new one.
-func (r *roster) allocSlot() (s int32) {
+func (r *requestTable) allocSlot() (s int32) {
 	if n := len(r.unused); n > 0 {
 		s = r.unused[n-1]
 		r.unused = r.unused[:n-1]
@@ -43,7 +43,7 @@ type list struct {
 const none int32 = -1
 
 // append puts a request at the end of the running list, and unlink takes it out.
-func (r *roster) append(s int32) {
+func (r *requestTable) append(s int32) {
 	q := r.requests[s]
 	r.orders++
 	q.order = r.orders
@@ -58,7 +58,7 @@ func (r *roster) append(s int32) {
 	r.running.n++
 }
 
-func (r *roster) unlink(s int32) {
+func (r *requestTable) unlink(s int32) {
 	q := r.requests[s]
 	if q.prev == none {
 		r.running.head = q.next
@@ -76,7 +76,7 @@ func (r *roster) unlink(s int32) {
 }
 
 // find returns the slot of a request.
-func (r *roster) find(row int32) (slot int32, ok bool) {
+func (r *requestTable) find(row int32) (slot int32, ok bool) {
 	for s := range r.requests {
 		if q := r.requests[s]; q.state != unused && q.row == row {
 			return int32(s), true
@@ -86,7 +86,7 @@ func (r *roster) find(row int32) (slot int32, ok bool) {
 }
 
 // takeRow removes a request from a list of slots.
-func (r *roster) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
+func (r *requestTable) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
 	i := slices.IndexFunc(*list, func(s int32) bool { return r.requests[s].row == row })
 	if i < 0 {
 		return none, false
@@ -97,7 +97,7 @@ func (r *roster) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
 }
 
 // insertInReserveOrder inserts a request before the first one with a later reserveOrder.
-func (r *roster) insertInReserveOrder(list []int32, s int32) []int32 {
+func (r *requestTable) insertInReserveOrder(list []int32, s int32) []int32 {
 	at := 0
 	for at < len(list) && r.requests[list[at]].reserveOrder < r.requests[s].reserveOrder {
 		at++
@@ -106,7 +106,7 @@ func (r *roster) insertInReserveOrder(list []int32, s int32) []int32 {
 }
 
 // moreUrgent orders waiting requests under the priority policy.
-func (r *roster) moreUrgent(a, b int32) bool {
+func (r *requestTable) moreUrgent(a, b int32) bool {
 	p := r.requests[a]
 	q := r.requests[b]
 	if p.priority != q.priority {

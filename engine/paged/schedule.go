@@ -4,20 +4,20 @@ import "github.com/reprise-sim/reprise/engine"
 
 // step is the working state of one Schedule call, which decides at most one pass.
 type step struct {
-	budgetLeft    int32 // tokens
-	chunkCap      int32 // token cap per request; 0: none
-	deferPrefills bool  // no prefill runs in this pass
-	preempted     bool
-	decoded       int // scheduled decoding requests
-	passedOver    int // running requests that the walk must skip after a preemption; see [Rank.passOver]
-	lastTurn      int // in a pipeline, decoding requests of a later order wait for the next pass
-	chunks        []chunk
-	served        int     // leading chunks that belong to already running requests
-	wasted        []chunk // computed, but then preempted to make room for drafts
-	spare         int32   // unused draft blocks
-	refused       []int32 // slots of the requests that this pass rejects
-	skipped       []int32 // taken off the queue for this step
-	wants         []int32 // scratch space for serveAtOnce
+	budgetLeft       int32 // tokens
+	chunkCap         int32 // token cap per request; 0: none
+	deferPrefills    bool  // no prefill runs in this pass
+	preempted        bool
+	decoded          int // scheduled decoding requests
+	passedOver       int // running requests that the walk must skip after a preemption; see [Rank.passOver]
+	lastTurn         int // in a pipeline, decoding requests of a later order wait for the next pass
+	chunks           []chunk
+	numRunningChunks int     // leading chunks that belong to already running requests
+	wasted           []chunk // computed, but then preempted to make room for drafts
+	spare            int32   // unused draft blocks
+	refused          []int32 // slots of the requests that this pass rejects
+	skipped          []int32 // taken off the queue for this step
+	wants            []int32 // scratch space for serveAtOnce
 }
 
 // chunk is the work of a request outside the decode set: tokens [before, before+n).

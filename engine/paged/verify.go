@@ -28,7 +28,7 @@ func (b *batch) wantedToVerify(s int32, st *step) int32 {
 // padding returns the number of dummy drafts for a request admitted with one token left to compute. They give it the
 // same length as the other decodes, and are never accepted (vLLM pad_spec_decode). A pass with a prefill gets none.
 func (b *batch) padding(cached int32, st *step) int32 {
-	running := st.chunks[:st.served]
+	running := st.chunks[:st.numRunningChunks]
 	prefills := slices.ContainsFunc(running, func(k chunk) bool { return !b.requests[k.slot].pastPrefill })
 	firstOfBatch := len(running) == 0 && cached == 0
 	tooLong := b.maxModelLen > 0 && cached+b.drafts+2 > b.maxModelLen

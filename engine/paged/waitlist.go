@@ -8,7 +8,7 @@ import (
 // waitlist holds the requests that wait for admission.
 type waitlist struct {
 	queue
-	all          *roster
+	all          *requestTable
 	promptTokens int64 // prompt tokens of waiting and loading requests
 	// blocked: the head of the queue was refused for a reason that lasts until a running request ends or
 	// loses its blocks. While it is set, a stretch ignores the queue. False is always safe and only costs

@@ -112,7 +112,7 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	q := h.reserving[0]
 	r.pool.Lock(&q.claim, r.pool.Match(q.claim.Content, q.promptLen))
 	missing := r.pool.Missing(&q.claim, q.promptLen)
-	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(q, q.promptLen, r.recurrent.own)
+	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(q, q.promptLen, r.recurrent.statesPerRequest)
 	h.due = fits // the next request is worth trying only after a success
 	if !fits {
 		r.pool.Release(&q.claim)

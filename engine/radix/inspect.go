@@ -47,7 +47,7 @@ func (r *Rank) State() State {
 		s.SideFree = side.Free()
 		s.SideEvictable = side.Available() - side.Free()
 	}
-	if p, ok := r.planner.(*sglang); ok {
+	if p, ok := r.planner.(*sglangPlanner); ok {
 		s.Full = p.batchIsFull
 		if p.chunked != nil {
 			s.Chunked = p.chunked.ID

@@ -16,7 +16,7 @@ func (r *Rank) newBatch(passes int) *batch {
 // Schedule implements [engine.Rank]. The planner fills a batch, which becomes the next pass unless it is empty.
 // Rejections are reported when a pass completes, so they get an empty pass if none is in flight.
 func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
-	if planner, isSGLang := r.planner.(*sglang); isSGLang && r.grouped && planner.empty() {
+	if planner, isSGLang := r.planner.(*sglangPlanner); isSGLang && r.grouped && planner.empty() {
 		return planner.rest() // a shortcut, since most ranks of a large group are empty
 	}
 	b := r.newBatch(1)

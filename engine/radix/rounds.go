@@ -14,7 +14,7 @@ var _ engine.Repeater = (*Rank)(nil)
 // SteadyRounds implements [engine.Repeater]. It counts the rounds in which no request can be admitted, end or lack a
 // page, even if all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
-	p, isSGLang := r.planner.(*sglang)
+	p, isSGLang := r.planner.(*sglangPlanner)
 	if !isSGLang {
 		return 0
 	}
@@ -48,7 +48,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 }
 
 // stride returns after how many passes a request is scheduled again.
-func (p *sglang) stride() int {
+func (p *sglangPlanner) stride() int {
 	if p.micro.stages > 1 {
 		return len(p.passes.batches)
 	}
@@ -56,7 +56,7 @@ func (p *sglang) stride() int {
 }
 
 // batchIsStable reports whether no request is about to join the decode batch, and nothing waits to be reported.
-func (p *sglang) batchIsStable() bool {
+func (p *sglangPlanner) batchIsStable() bool {
 	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running] // a prefill has yet to join
 	joins := needsMerge || p.handoff.joins(p.maxRunning-len(p.running))
 	reports := len(p.rejections.Events)+len(p.cache.stored) > 0 || p.handoff.pending()
@@ -68,7 +68,7 @@ func (p *sglang) batchIsStable() bool {
 
 // steadyTokens returns how many tokens every request can get before one of them may end. It returns 0 unless each pass
 // in flight decodes the whole running list or, in a pipeline, the passes divide that list among them in its order.
-func (p *sglang) steadyTokens() (tokens int) {
+func (p *sglangPlanner) steadyTokens() (tokens int) {
 	stages := max(1, p.micro.stages)
 	each := int32(1 + p.sampler.drafts)
 	batchPerPass := len(p.passes.batches) == p.passes.inFlight()
@@ -92,7 +92,7 @@ func (p *sglang) steadyTokens() (tokens int) {
 		for i := range b.entries {
 			entry := &b.entries[i]
 			q := rest[i]
-			// Stop before the last token of maxNew, at which [sglang.finishes] takes the request out of the batch.
+			// Stop before the last token of maxNew, at which [sglangPlanner.finishes] takes the request out of the batch.
 			tokens = min(tokens, min(q.outputLen, q.maxNew-1)-q.outputsPlanned)
 			repeats := entry.request == q && entry.tokens == each && q.validIn(b)
 			mayHaveEvent := q.cancelled || q.outputsDone == 0 || tokens < int(each)
@@ -110,7 +110,7 @@ func (p *sglang) steadyTokens() (tokens int) {
 
 // Round implements [engine.Repeater].
 func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, looks bool) {
-	p := r.planner.(*sglang)
+	p := r.planner.(*sglangPlanner)
 	b := r.passes.rotate()
 	need := p.completeRound(b)
 	p.makeRoomAgain(b, need)
@@ -121,7 +121,7 @@ func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, lo
 
 // completeRound is [Rank.Complete] for the oldest batch, whose tokens it notes for EndRounds. It returns the
 // KV slots that the same requests need for their next pass.
-func (p *sglang) completeRound(b *batch) (need int) {
+func (p *sglangPlanner) completeRound(b *batch) (need int) {
 	tracks := p.recurrent.buffered()
 	for i := range b.entries {
 		entry := &b.entries[i]
@@ -143,9 +143,9 @@ func (p *sglang) completeRound(b *batch) (need int) {
 	return need
 }
 
-// makeRoomAgain evicts pages and frees old sliding windows, as [sglang.decodesFit] and [sglang.addDecodes] do in a
+// makeRoomAgain evicts pages and frees old sliding windows, as [sglangPlanner.decodesFit] and [sglangPlanner.addDecodes] do in a
 // planned pass: first for the need, then for a spare page per request.
-func (p *sglang) makeRoomAgain(b *batch, need int) {
+func (p *sglangPlanner) makeRoomAgain(b *batch, need int) {
 	spare := p.pageSize * len(b.entries)
 	if !p.sliding.enabled() && p.pool.Free() >= max(need, spare) {
 		return
@@ -160,7 +160,7 @@ func (p *sglang) makeRoomAgain(b *batch, need int) {
 }
 
 // decodeAgain makes b the next pass, and describes it in c. grows is set if a request needs pages.
-func (p *sglang) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.Effects) {
+func (p *sglangPlanner) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.Effects) {
 	b.from = p.passes.scheduled
 	b.to = p.passes.scheduled + 1
 	b.continued = 0
@@ -203,7 +203,7 @@ func (p *sglang) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.E
 
 // EndRounds implements [engine.Repeater].
 func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
-	p := r.planner.(*sglang)
+	p := r.planner.(*sglangPlanner)
 	if len(r.running) == 0 {
 		r.passes.scheduled += n
 		r.passes.done += n

@@ -8,11 +8,11 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// sglang is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
+// sglangPlanner is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
 // scheduler remembers from one iteration of its event loop to the next, and the embedded [version] has the differences
 // between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next plan, by
 // way of lastBatch. The planner interface describes the methods that have no comment here.
-type sglang struct {
+type sglangPlanner struct {
 	*Rank
 	version
 	settings engine.SGLang
@@ -38,7 +38,7 @@ type sglang struct {
 	micro     microBatches
 }
 
-func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
+func newSGLang(r *Rank, s *engine.Settings, v version) *sglangPlanner {
 	g := s.SGLang
 	r.setPool(s.NumGPUBlocks, kvcache.RadixRules{
 		Disabled: !s.EnablePrefixCaching, Eviction: evictions[g.EvictionPolicy],
@@ -60,7 +60,7 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 		minFree = 0
 	}
 	r.missingPriority = missingPriority(&g)
-	p := &sglang{
+	p := &sglangPlanner{
 		Rank: r, version: v, settings: g,
 		mixed: g.MixedChunk && chunks(s), preempts: g.Priorities && !g.DisablePreemption,
 		minFree: minFree, lastPrefill: -1, micro: microBatches{stages: s.Stages},
@@ -73,7 +73,7 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 }
 
 // plan builds a prefill batch if it can, and otherwise a decode batch.
-func (p *sglang) plan(b *batch, fx *engine.Effects) (retry bool) {
+func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	waited := p.awaitsResult
 	p.hasResult = p.passes.inFlight() > 0 || waited // under overlap, a result is processed after the next plan
 	p.awaitsResult = p.awaitsPrefill()
@@ -100,14 +100,14 @@ func (p *sglang) plan(b *batch, fx *engine.Effects) (retry bool) {
 
 // empty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer. Most
 // ranks of a large group are empty in most steps.
-func (p *sglang) empty() bool {
+func (p *sglangPlanner) empty() bool {
 	inHandoff := p.requests.count[reserved] + p.requests.count[held]
 	listed := len(p.requests.all) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
 	return listed == 0 && !p.awaitsResult && !p.awaitsPrefill()
 }
 
 // rest is [Rank.Schedule] for an empty rank of a group.
-func (p *sglang) rest() engine.Decision {
+func (p *sglangPlanner) rest() engine.Decision {
 	p.inStep = true
 	p.hasResult = p.passes.inFlight() > 0
 	p.chunkUncached = false
@@ -119,12 +119,12 @@ func (p *sglang) rest() engine.Decision {
 }
 
 // awaitsPrefill reports whether disable_overlap_after_prefill holds the next plan back.
-func (p *sglang) awaitsPrefill() bool {
+func (p *sglangPlanner) awaitsPrefill() bool {
 	return p.settings.SyncAfterPrefill && p.lastPrefill >= p.passes.done
 }
 
 // mergeLastBatch brings the decode batch up to date: finished prefills join, ended requests leave.
-func (p *sglang) mergeLastBatch() {
+func (p *sglangPlanner) mergeLastBatch() {
 	switch q := p.chunked; {
 	case q == nil:
 	case q.cancelled:
@@ -153,7 +153,7 @@ func (p *sglang) mergeLastBatch() {
 }
 
 // filterBatch removes the matching requests from the decode batch and reports whether there were any.
-func (p *sglang) filterBatch(leaves func(*request) bool) bool {
+func (p *sglangPlanner) filterBatch(leaves func(*request) bool) bool {
 	before := len(p.running)
 	p.running = slices.DeleteFunc(p.running, leaves)
 	if len(p.running) == before {
@@ -165,7 +165,7 @@ func (p *sglang) filterBatch(leaves func(*request) bool) bool {
 
 // countDown advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
 // (Scheduler._should_defer_prefill). decoding is the size of the decode batch.
-func (p *sglang) countDown(n, decoding int) bool {
+func (p *sglangPlanner) countDown(n, decoding int) bool {
 	nothingDecodes := decoding == 0 || p.prefillOnly
 	endsEarly := nothingDecodes && p.idleEndsInterval && !p.grouped // in SGLang 1.0, the interval ends with the decodes
 	if endsEarly || decoding < p.settings.IntervalMinBatch {
@@ -178,7 +178,7 @@ func (p *sglang) countDown(n, decoding int) bool {
 
 // mayPrefill reports whether it is worth sorting the queue and building a prefill batch (the early
 // returns of Scheduler._get_new_batch_prefill_raw).
-func (p *sglang) mayPrefill() bool {
+func (p *sglangPlanner) mayPrefill() bool {
 	// With priority preemption, with sliding windows, or with nothing running, SGLang tries admission in every pass.
 	if p.preempts || p.sliding.enabled() || len(p.running) == 0 {
 		p.batchIsFull = false
@@ -194,17 +194,17 @@ func (p *sglang) mayPrefill() bool {
 }
 
 // admissionClosed reports whether admission is blocked until the decode batch changes.
-func (p *sglang) admissionClosed() bool {
+func (p *sglangPlanner) admissionClosed() bool {
 	return p.batchIsFull || len(p.waiting) == 0 || p.awaitsFreeSlots()
 }
 
 // awaitsFreeSlots reports whether min_free_slots_delay holds prefills back.
-func (p *sglang) awaitsFreeSlots() bool {
+func (p *sglangPlanner) awaitsFreeSlots() bool {
 	n := len(p.running)
 	return p.minFree > 1 && n > 0 && p.maxRunning-n < p.minFree
 }
 
-func (p *sglang) stepped(prefills, computes bool) {
+func (p *sglangPlanner) stepped(prefills, computes bool) {
 	if prefills {
 		p.lastPrefill = p.passes.scheduled - 1
 	}
@@ -213,21 +213,23 @@ func (p *sglang) stepped(prefills, computes bool) {
 	}
 }
 
-func (p *sglang) defersAbort() bool { return true }
+func (p *sglangPlanner) defersAbort() bool { return true }
 
-func (p *sglang) wake() {
+func (p *sglangPlanner) wake() {
 	p.batchIsFull = false
 	p.sorter.sorted = false
 }
 
-func (p *sglang) cacheRequest(q *request, tokens, pass int) {
+func (p *sglangPlanner) cacheRequest(q *request, tokens, pass int) {
 	final := q.state != reserved // a prompt that has just been received goes on to decode
 	p.cacheTokens(q, tokens, pass, final)
 }
 
-func (p *sglang) prefilled(q *request, tokens, pass int) { p.cacheTokens(q, tokens, pass, false) }
+func (p *sglangPlanner) prefilled(q *request, tokens, pass int) {
+	p.cacheTokens(q, tokens, pass, false)
+}
 
-func (p *sglang) stretchLimit(limit int) int {
+func (p *sglangPlanner) stretchLimit(limit int) int {
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
 	mayAdmit := !p.admissionClosed() || p.preempts && p.batchIsFull // priority preemption is tried in every pass
 	switch {
@@ -240,9 +242,11 @@ func (p *sglang) stretchLimit(limit int) int {
 }
 
 // decodeDemand includes a whole page per request for the last pass, since SGLang frees that much, needed or not.
-func (p *sglang) decodeDemand(n int) int { return p.decodeGrowth(n-1) + p.pageSize*len(p.running) }
+func (p *sglangPlanner) decodeDemand(n int) int {
+	return p.decodeGrowth(n-1) + p.pageSize*len(p.running)
+}
 
-func (p *sglang) afterPasses(n int) {
+func (p *sglangPlanner) afterPasses(n int) {
 	if p.requests.count[running] == 0 {
 		p.mergeLastBatch()
 	} else if p.decodesAge { // SGLang 0.5: decode passes count as waiting time for the queue's policy
@@ -254,7 +258,7 @@ func (p *sglang) afterPasses(n int) {
 
 // reserve gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request. It
 // waits until the queue is empty, so that retracted requests go first (SGLang 1.0 DecodePreallocQueue).
-func (p *sglang) reserve(fx *engine.Effects) {
+func (p *sglangPlanner) reserve(fx *engine.Effects) {
 	if len(p.waiting) > 0 || p.chunked != nil {
 		return
 	}

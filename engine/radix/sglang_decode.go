@@ -9,7 +9,7 @@ import (
 
 // decode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that are
 // about to end, or else retracts some.
-func (p *sglang) decode(b *batch, fx *engine.Effects) {
+func (p *sglangPlanner) decode(b *batch, fx *engine.Effects) {
 	finishing := p.filterBatch(p.finishes)
 	p.running = p.micro.take(p.running, p.passes.done) // in a pipeline, only one stage's share decodes
 	switch {
@@ -31,13 +31,13 @@ func (p *sglang) decode(b *batch, fx *engine.Effects) {
 }
 
 // finishes reports whether the token in flight is the last one that q may generate.
-func (p *sglang) finishes(q *request) bool {
+func (p *sglangPlanner) finishes(q *request) bool {
 	return q.outputsLeft() <= 1 && q.lastPass >= p.passes.done
 }
 
 // allocTarget returns how many tokens of q need a KV slot in the next decode pass (decode_alloc_targets). Under
 // speculation that is its sequence without the newest token, plus room for two verifications.
-func (p *sglang) allocTarget(q *request) int {
+func (p *sglangPlanner) allocTarget(q *request) int {
 	if p.sampler.drafts == 0 {
 		return q.kvLen + 1
 	}
@@ -45,7 +45,7 @@ func (p *sglang) allocTarget(q *request) int {
 }
 
 // decodesFit evicts until the decode batch has its pages (ScheduleBatch.check_decode_mem).
-func (p *sglang) decodesFit() bool {
+func (p *sglangPlanner) decodesFit() bool {
 	need := 0
 	for _, q := range p.running {
 		need += p.pool.Missing(&q.claim, p.allocTarget(q))
@@ -54,7 +54,7 @@ func (p *sglang) decodesFit() bool {
 }
 
 // addDecodes allocates for the decode batch and adds it to b (ScheduleBatch.prepare_for_decode).
-func (p *sglang) addDecodes(b *batch, drafts int, fx *engine.Effects) {
+func (p *sglangPlanner) addDecodes(b *batch, drafts int, fx *engine.Effects) {
 	if p.sliding.enabled() {
 		p.sliding.retireDecoding(p.running) // free the window pages that have slid out of reach
 	}
@@ -69,7 +69,7 @@ func (p *sglang) addDecodes(b *batch, drafts int, fx *engine.Effects) {
 
 // mixWithRunning lets the decode batch run in a prefill pass, if it fits without a retraction
 // (ScheduleBatch.mix_with_running).
-func (p *sglang) mixWithRunning(b *batch, fx *engine.Effects) {
+func (p *sglangPlanner) mixWithRunning(b *batch, fx *engine.Effects) {
 	p.filterBatch(p.finishes)
 	p.running = p.micro.take(p.running, p.passes.done)
 	if len(p.running) == 0 || !p.decodesFit() {
@@ -91,7 +91,7 @@ func (p *sglang) mixWithRunning(b *batch, fx *engine.Effects) {
 //
 // SGLang aborts a last request that does not fit. Here that request is retracted instead if loads, hand-offs or other
 // micro-batches hold pages, since those will be freed.
-func (p *sglang) retractUntilFit(fx *engine.Effects) {
+func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 	slices.SortStableFunc(p.running, func(a, b *request) int {
 		return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen)
 	})
@@ -118,13 +118,13 @@ func (p *sglang) retractUntilFit(fx *engine.Effects) {
 func holdsPagesWithoutRunning(q *request) bool { return q.state != running && q.claim.Held() > 0 }
 
 // retractAndMakeRoom retracts q and frees retractSteps tokens for each remaining request.
-func (p *sglang) retractAndMakeRoom(q *request, rest int, fx *engine.Effects) {
+func (p *sglangPlanner) retractAndMakeRoom(q *request, rest int, fx *engine.Effects) {
 	p.retract(q, fx)
 	p.pool.MakeRoom(retractSteps * rest)
 }
 
 // outgrownReason returns why a request that runs alone cannot go on.
-func (p *sglang) outgrownReason() string {
+func (p *sglangPlanner) outgrownReason() string {
 	if size, _ := p.capacity(); size < p.pool.Size() { // the pool of sliding windows is the smaller one
 		return p.sliding.shortage(size + 1)
 	}

@@ -91,7 +91,7 @@ func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 
 // cacheTokens inserts the first tokens of q into the tree; final says that the request has ended. With full attention
 // it splits the node at the end of the prompt (Favor), so that the output can be evicted separately.
-func (p *sglang) cacheTokens(q *request, tokens, pass int, final bool) {
+func (p *sglangPlanner) cacheTokens(q *request, tokens, pass int, final bool) {
 	switch {
 	case p.pool.Disabled:
 	case p.sliding.enabled():

@@ -16,7 +16,7 @@ var placeholder = token.IDs([]uint32{0})
 
 // refuse applies SGLang's front-end checks. It also rejects prompts that would block the queue
 // forever, because admission requires a spare page and some memory beyond it.
-func (p *sglang) refuse(e *engine.Request) string {
+func (p *sglangPlanner) refuse(e *engine.Request) string {
 	prompt := int(e.InputTokens)
 	if p.settings.AutoTruncate {
 		prompt = min(prompt, p.truncatedLen())
@@ -30,11 +30,13 @@ func (p *sglang) refuse(e *engine.Request) string {
 	return ""
 }
 
-func (p *sglang) truncatedLen() int { return max(1, min(p.contextLen, p.pool.Size())-promptMargin) }
+func (p *sglangPlanner) truncatedLen() int {
+	return max(1, min(p.contextLen, p.pool.Size())-promptMargin)
+}
 
 // setLengths sets the output limit that the scheduler sees (maxNew) and the true output length (outputLen). It cuts
 // both to fit the context and the pool (Scheduler.init_req_max_new_tokens), and handles overlong prompts.
-func (p *sglang) setLengths(q *request) {
+func (p *sglangPlanner) setLengths(q *request) {
 	size := p.pool.Size()
 	asked := int(q.MaxTokens)
 	longest := min(p.contextLen, size)
@@ -64,7 +66,7 @@ func (p *sglang) setLengths(q *request) {
 
 // enqueue appends a new, retracted or preempted request. A full queue rejects it, or a
 // less urgent request in its place (Scheduler._add_request_to_queue).
-func (p *sglang) enqueue(q *request) {
+func (p *sglangPlanner) enqueue(q *request) {
 	if len(p.waiting) >= optional.Or(p.settings.MaxQueuedRequests, unlimited) {
 		worst := slices.MaxFunc(p.waiting, p.sorter.byPriority)
 		if p.sorter.priority(q) >= p.sorter.priority(worst) {

@@ -18,7 +18,7 @@ import (
 // leaves sets batchIsFull, which lets stretches ignore the queue. A refusal for one pass must leave it
 // unset, so that the next pass tries again.
 type admission struct {
-	*sglang
+	*sglangPlanner
 	b  *batch
 	fx *engine.Effects
 
@@ -32,7 +32,7 @@ type admission struct {
 
 // prefill builds a prefill batch: the unfinished prompt first, then waiting requests in
 // order until one does not fit (Scheduler.get_new_batch_prefill).
-func (p *sglang) prefill(b *batch, fx *engine.Effects) {
+func (p *sglangPlanner) prefill(b *batch, fx *engine.Effects) {
 	candidates := p.sorter.sort(p.waiting)
 	decodes := 0
 	if p.mixed { // enable_mixed_chunk: each running request takes a token of the budgets
@@ -40,7 +40,7 @@ func (p *sglang) prefill(b *batch, fx *engine.Effects) {
 	}
 	a := &p.admission
 	*a = admission{
-		sglang: p, b: b, fx: fx,
+		sglangPlanner: p, b: b, fx: fx,
 		inputLeft: p.maxPrefill - decodes, chunkLeft: p.chunkSize - decodes, passTokens: decodes,
 	}
 	for _, q := range p.running {
@@ -64,7 +64,7 @@ func (p *sglang) prefill(b *batch, fx *engine.Effects) {
 }
 
 // expectedOutput returns the estimated remaining output tokens of a running request.
-func (p *sglang) expectedOutput(q *request) float64 {
+func (p *sglangPlanner) expectedOutput(q *request) float64 {
 	tokens := float64(min(q.outputsLeft(), p.outputClip))
 	if q.IgnoreEOS {
 		return tokens
@@ -73,7 +73,7 @@ func (p *sglang) expectedOutput(q *request) float64 {
 }
 
 // reservedOutput returns the output tokens reserved for a request in the pass that admits it.
-func (p *sglang) reservedOutput(q *request) int { return min(q.maxNew, p.outputClip) }
+func (p *sglangPlanner) reservedOutput(q *request) int { return min(q.maxNew, p.outputClip) }
 
 // remaining returns the tokens that stay available if all requests generate what is expected of them
 // (PrefillAdder.rem_total_tokens).
@@ -270,7 +270,7 @@ func (a *admission) preemptFor(q *request) bool {
 
 // allocatePrefill allocates the pages of a prefill batch (alloc_for_extend). With pages of several tokens
 // SGLang first makes room for one more page per request.
-func (p *sglang) allocatePrefill(b *batch, fx *engine.Effects) {
+func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
 	if p.sliding.enabled() && p.pool.Disabled {
 		p.sliding.retireUncached(b, p.depth, p.chunkSize)
 	}

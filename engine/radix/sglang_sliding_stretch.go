@@ -5,7 +5,7 @@ import "sort"
 // slidingStretchLimit returns how many of the next passes, at most limit, only decode in a model with sliding windows,
 // so that they can advance at once as a stretch. SGLang tries admission in every pass for such a model, so a stretch
 // lasts only while the first waiting request is sure to be refused.
-func (p *sglang) slidingStretchLimit(limit int) int {
+func (p *sglangPlanner) slidingStretchLimit(limit int) int {
 	switch {
 	case p.passes.inFlight() != p.depth-1: // windows are freed as results arrive, so their delay must be the usual one
 		return 0
@@ -28,13 +28,15 @@ func (p *sglang) slidingStretchLimit(limit int) int {
 }
 
 // retriesAdmission reports whether each pass of a stretch tries to admit a request.
-func (p *sglang) retriesAdmission() bool { return p.batchIsFull && len(p.running) < p.maxRunning }
+func (p *sglangPlanner) retriesAdmission() bool {
+	return p.batchIsFull && len(p.running) < p.maxRunning
+}
 
 // refusedFor returns for how many of the next decode passes, at most limit, the waiting request q is sure not to fit.
 // During those passes its hit can only shrink, and memory is freed only when running requests retire old windows.
 //
 // Each of the three tests assumes the best case for q, so it may end a stretch too early but never too late.
-func (p *sglang) refusedFor(q *request, limit int) int {
+func (p *sglangPlanner) refusedFor(q *request, limit int) int {
 	hit, locked := p.pool.ResumableLocked(q.claim.Content, q.seqLen()-1)
 	output := min(max(q.outputsLeft(), 0), p.outputClip)
 
@@ -76,7 +78,7 @@ func (p *sglang) refusedFor(q *request, limit int) int {
 // failAdmissions has the side effects of n failed admissions between which nothing is evicted. They matter for the
 // eviction order: each attempt looks up the first waiting request, and every recheckEvery-th marks the prefixes of the
 // whole queue as used (a refresh). Refreshes after the second change nothing, so they are only counted.
-func (p *sglang) failAdmissions(n int) {
+func (p *sglangPlanner) failAdmissions(n int) {
 	q := p.waiting[0]
 	for refreshed := 0; n > 0; {
 		if (p.sorter.refreshes+1)%recheckEvery == 1 { // the next sort refreshes
@@ -96,7 +98,7 @@ func (p *sglang) failAdmissions(n int) {
 
 // evictAhead performs the evictions of the next n decode passes. With sliding windows, an eviction from one pool
 // changes the other, so each pass that evicts is carried out singly. The passes between those advance together.
-func (p *sglang) evictAhead(n int) {
+func (p *sglangPlanner) evictAhead(n int) {
 	if !p.sliding.enabled() {
 		p.Rank.evictAhead(n)
 		return
@@ -129,7 +131,7 @@ func (p *sglang) evictAhead(n int) {
 //
 // In n passes a request demands at least n tokens. It demands at most 2·(pageSize − 1) more: its growth is
 // rounded up to a page, and the last pass asks for a whole page (decodeDemand). So only that range is searched.
-func (p *sglang) passesWithoutEviction(done, limit int) int {
+func (p *sglangPlanner) passesWithoutEviction(done, limit int) int {
 	free := min(p.pool.Free(), p.pool.Side().Free())
 	each := free / len(p.running)
 	most := min(limit, each)

@@ -17,14 +17,14 @@ type recurrentStates struct {
 
 // stateRules says how many states a request holds, and when it saves one.
 type stateRules struct {
-	own int // states of a running request: its current one, and buffers for saved ones
+	statesPerRequest int // states of a running request: its current one, and buffers for saved ones
 	// A request with buffers saves a state at multiples of grid tokens in a prefill, and at multiples of interval
 	// tokens while it decodes.
 	grid, interval int
 }
 
 // buffered reports whether a request can save a state while its current one moves on (extra_buffer).
-func (s stateRules) buffered() bool { return s.own > 1 }
+func (s stateRules) buffered() bool { return s.statesPerRequest > 1 }
 
 // hybridProgress is a request's progress towards positions at which later requests can resume.
 type hybridProgress struct {
@@ -37,7 +37,7 @@ type hybridProgress struct {
 // newStateRules follows the default mamba_radix_cache_strategy: extra_buffer under overlap or with
 // pages of several tokens, and otherwise no_buffer.
 func newStateRules(s *engine.Settings) stateRules {
-	rules := stateRules{own: 1, grid: max(s.Layout.StateChunk, s.BlockSize)}
+	rules := stateRules{statesPerRequest: 1, grid: max(s.Layout.StateChunk, s.BlockSize)}
 	rules.interval = s.SGLang.TrackInterval
 	for rules.interval%rules.grid != 0 { // up to the least common multiple
 		rules.interval += s.SGLang.TrackInterval
@@ -45,9 +45,9 @@ func newStateRules(s *engine.Settings) stateRules {
 	switch {
 	case !s.EnablePrefixCaching:
 	case !s.SGLang.DisableOverlap: // two buffers under overlap
-		rules.own += 2
+		rules.statesPerRequest += 2
 	case s.BlockSize > 1:
-		rules.own++
+		rules.statesPerRequest++
 	}
 	return rules
 }
@@ -58,10 +58,10 @@ func statesPerRequest(s *engine.Settings) int {
 	if !s.EnablePrefixCaching {
 		return 1
 	}
-	return newStateRules(s).own + 2
+	return newStateRules(s).statesPerRequest + 2
 }
 
-func (s *recurrentStates) enabled() bool { return s.own > 0 }
+func (s *recurrentStates) enabled() bool { return s.statesPerRequest > 0 }
 
 // noteBranch records the branching point of q: how far the tree has its pages, if that is beyond the resumable hit.
 func (a *admission) noteBranch(q *request) {
@@ -79,9 +79,9 @@ func (a *admission) noteBranch(q *request) {
 // one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless hand-offs
 // or loads hold states.
 func (a *admission) statesFit(q *request) bool {
-	need := a.recurrent.own
+	need := a.recurrent.statesPerRequest
 	for _, entry := range a.b.entries {
-		need += a.recurrent.own - a.pool.Side().Owned(&entry.claim)
+		need += a.recurrent.statesPerRequest - a.pool.Side().Owned(&entry.claim)
 	}
 	return need <= a.pool.Side().Available() && a.pool.HoldStates(&q.claim, min(q.hit, 1))
 }
@@ -108,7 +108,7 @@ func (s *recurrentStates) branchCut(q *request, from, limit int) int {
 func (s *recurrentStates) startChunks(b *batch) {
 	grid := s.grid
 	for _, entry := range b.entries {
-		s.pool.HoldStates(&entry.claim, s.own)
+		s.pool.HoldStates(&entry.claim, s.statesPerRequest)
 		if !s.buffered() || int(entry.tokens) < grid {
 			continue
 		}
@@ -143,9 +143,9 @@ func (s *recurrentStates) cacheTokens(q *request, tokens, pass int, final bool) 
 		s.cache.insert(q, max(saved, q.claim.Shared()), pass)
 	case saved > 0 && (saved == q.hybrid.branch || beforeHandoff):
 		q.hybrid.saved = 0
-		if s.pool.HoldStates(&q.claim, s.own+1) { // the tree takes one state over, so q needs an extra one
+		if s.pool.HoldStates(&q.claim, s.statesPerRequest+1) { // the tree takes one state over, so q needs an extra one
 			s.cache.insert(q, saved, pass)
-			s.pool.HoldStates(&q.claim, s.own)
+			s.pool.HoldStates(&q.claim, s.statesPerRequest)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // compressedAttention reads a sliding window in every layer, plus a compressed cache in layers
 // with a non-zero ratio. The engines keep both in fp8 by default.
-func compressedAttention(f *fields, s *shape) {
+func compressedAttention(f *hfConfig, s *shape) {
 	var rotated float64
 	f.get("partial_rotary_factor", &rotated, "a number")
 	rope := f.optional(int(math.Round(rotated*float64(s.headDim))), "qk_rope_head_dim")
@@ -32,7 +32,7 @@ func compressedAttention(f *fields, s *shape) {
 
 // compressRatios reads each layer's ratio. Checkpoints store a list; transformers stores one ratio
 // per layer type.
-func (f *fields) compressRatios(s *shape) (ratios []int) {
+func (f *hfConfig) compressRatios(s *shape) (ratios []int) {
 	var rates map[string]int
 	f.get("compress_rates", &rates, "a ratio for each layer type")
 	types := byLayer[string](f, s, "layer_types")
@@ -48,14 +48,14 @@ func (f *fields) compressRatios(s *shape) (ratios []int) {
 	return ratios
 }
 
-func deepseekV4Experts(f *fields, s *shape) {
+func deepseekV4Experts(f *hfConfig, s *shape) {
 	f.routed(s, "moe_intermediate_size")
 	s.sharedWidth = s.expertWidth * f.optional(0, "n_shared_experts")
 	f.ignore("num_hash_layers", "mlp_layer_types") // these affect only routing
 }
 
 // deepseekV4 reads DeepSeek V4, whose layers of ratio 4 have an indexer.
-func deepseekV4(f *fields, s *shape) {
+func deepseekV4(f *hfConfig, s *shape) {
 	deepseekV4Experts(f, s)
 	compressedAttention(f, s)
 	index := f.index()
@@ -70,7 +70,7 @@ func deepseekV4(f *fields, s *shape) {
 // deepseekV41 reads DeepSeek V4.1. A few source layers write the compressed cache or run an
 // indexer, and the following layers reuse the result. Every indexer is priced over the whole
 // context, although the last ones need only a candidate subset.
-func deepseekV41(f *fields, s *shape) {
+func deepseekV41(f *hfConfig, s *shape) {
 	deepseekV4Experts(f, s)
 	compressedAttention(f, s)
 	f.ignoreEngram()
@@ -93,7 +93,7 @@ func deepseekV41(f *fields, s *shape) {
 }
 
 // sourceLayers reads a required, non-empty list of layer indices.
-func (f *fields) sourceLayers(s *shape, field string) []int {
+func (f *hfConfig) sourceLayers(s *shape, field string) []int {
 	layers := f.layerIndices(s, field)
 	if len(layers) == 0 {
 		f.refuse(field, "must list at least one valid layer")
@@ -103,7 +103,7 @@ func (f *fields) sourceLayers(s *shape, field string) []int {
 
 // ernie55 reads ERNIE 5.5, where a ratio of -2 marks a layer with sparse latent attention. The
 // low-rank output gates are omitted.
-func ernie55(f *fields, s *shape) {
+func ernie55(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	compressedAttention(f, s)
 	mla := Attention{Heads: f.number("hybrid_mla_num_attention_heads"), Latent: f.latent("hybrid_mla_"), Index: f.index()}

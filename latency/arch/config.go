@@ -80,8 +80,8 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 // maxConfig is the size limit of a config.json in bytes.
 const maxConfig = 16 << 20
 
-// fields holds the fields of a config.json and tracks which have been read.
-type fields struct {
+// hfConfig holds the fields of a config.json and tracks which have been read.
+type hfConfig struct {
 	file    string
 	values  map[string]json.RawMessage
 	read    map[string]bool
@@ -91,8 +91,8 @@ type fields struct {
 
 // newFields parses a config. A multimodal model nests its decoder in text_config. The nested fields
 // override the top-level fields, and unknown top-level fields are ignored.
-func newFields(file string, text []byte) (*fields, error) {
-	f := &fields{file: file, read: map[string]bool{}, written: map[string]string{}}
+func newFields(file string, text []byte) (*hfConfig, error) {
+	f := &hfConfig{file: file, read: map[string]bool{}, written: map[string]string{}}
 	if err := decodeJSON(text, &f.values); err != nil {
 		return nil, invalid.InFile(file, err)
 	}
@@ -137,7 +137,7 @@ var synonyms = [][]string{
 }
 
 // rename copies the first synonym present to the canonical name and ignores the rest.
-func (f *fields) rename() {
+func (f *hfConfig) rename() {
 	for _, names := range synonyms {
 		if i := slices.IndexFunc(names, f.has); i > 0 {
 			f.values[names[0]] = f.values[names[i]]
@@ -149,14 +149,14 @@ func (f *fields) rename() {
 }
 
 // ignore accepts fields that are redundant or have a negligible cost.
-func (f *fields) ignore(names ...string) {
+func (f *hfConfig) ignore(names ...string) {
 	for _, name := range names {
 		f.read[name] = true
 	}
 }
 
 // setDefaults fills in absent fields from a JSON object.
-func (f *fields) setDefaults(fallback string) {
+func (f *hfConfig) setDefaults(fallback string) {
 	if fallback == "" {
 		return
 	}
@@ -172,12 +172,12 @@ func (f *fields) setDefaults(fallback string) {
 }
 
 // has reports whether a field is present and not null.
-func (f *fields) has(field string) bool {
+func (f *hfConfig) has(field string) bool {
 	raw, ok := f.values[field]
 	return ok && !isNull(raw)
 }
 
-func (f *fields) isList(field string) bool { return f.has(field) && f.values[field][0] == '[' }
+func (f *hfConfig) isList(field string) bool { return f.has(field) && f.values[field][0] == '[' }
 
 func isNull(raw json.RawMessage) bool { return string(raw) == "null" }
 
@@ -204,21 +204,21 @@ func decodeJSON(text []byte, v any) error {
 }
 
 // fail records an invalid field, as "FIELD must be VALID, but is FOUND".
-func (f *fields) fail(field, found, valid string) {
+func (f *hfConfig) fail(field, found, valid string) {
 	f.refuse(field, "must be %s, but is %s", valid, found)
 }
 
 // refuse records an error whose sentence begins with the field and continues with the format.
-func (f *fields) refuse(field, format string, args ...any) {
+func (f *hfConfig) refuse(field, format string, args ...any) {
 	f.errs = append(f.errs, f.fieldError(field, format, args...))
 }
 
-func (f *fields) fieldError(field, format string, args ...any) *usererr.Error {
+func (f *hfConfig) fieldError(field, format string, args ...any) *usererr.Error {
 	return usererr.New("%s %s", cmp.Or(f.written[field], field), fmt.Sprintf(format, args...)).At(f.file)
 }
 
 // get decodes a field into v. It returns false if the field is absent, null or invalid.
-func (f *fields) get(field string, v any, want string) bool {
+func (f *hfConfig) get(field string, v any, want string) bool {
 	f.read[field] = true
 	if !f.has(field) {
 		return false
@@ -232,8 +232,8 @@ func (f *fields) get(field string, v any, want string) bool {
 }
 
 // nested returns the fields of a nested object, or nil. The caller must collect its errors.
-func (f *fields) nested(field string) *fields {
-	inner := &fields{file: f.file + ": " + field, read: map[string]bool{}}
+func (f *hfConfig) nested(field string) *hfConfig {
+	inner := &hfConfig{file: f.file + ": " + field, read: map[string]bool{}}
 	if !f.get(field, &inner.values, "an object") {
 		return nil
 	}
@@ -270,7 +270,7 @@ func (w *looseInt) UnmarshalJSON(text []byte) error {
 }
 
 // optional returns the first of the named integer fields that is present, or fallback.
-func (f *fields) optional(fallback int, names ...string) int {
+func (f *hfConfig) optional(fallback int, names ...string) int {
 	n, found := fallback, false
 	for _, name := range names {
 		var v looseInt
@@ -282,7 +282,7 @@ func (f *fields) optional(fallback int, names ...string) int {
 }
 
 // number is like optional, but one of the fields is required.
-func (f *fields) number(names ...string) int {
+func (f *hfConfig) number(names ...string) int {
 	if !slices.ContainsFunc(names, f.has) {
 		f.fail(names[0], "missing", "a whole number")
 	}
@@ -290,28 +290,28 @@ func (f *fields) number(names ...string) int {
 }
 
 // expect records an error if an integer field is present and differs from want.
-func (f *fields) expect(name string, want int, why string) {
+func (f *hfConfig) expect(name string, want int, why string) {
 	if n := f.optional(want, name); n != want {
 		f.fail(name, fmt.Sprint(n), fmt.Sprintf("%d (%s)", want, why))
 	}
 }
 
 // flag returns a boolean field, or fallback.
-func (f *fields) flag(name string, fallback bool) bool {
+func (f *hfConfig) flag(name string, fallback bool) bool {
 	v := fallback
 	f.get(name, &v, "true or false")
 	return v
 }
 
 // text returns a string field, trimmed and in lower case.
-func (f *fields) text(name string) string {
+func (f *hfConfig) text(name string) string {
 	var v string
 	f.get(name, &v, "text")
 	return strings.ToLower(strings.TrimSpace(v))
 }
 
 // refuseUnknown records an error for each unread field that could change the shape.
-func (f *fields) refuseUnknown() {
+func (f *hfConfig) refuseUnknown() {
 	var names []string
 	for name, raw := range f.values {
 		if !f.read[name] && !harmless(name, raw) {

@@ -28,7 +28,7 @@ func (r RopeScaling) Context(positions int) int {
 }
 
 // positions reads the context of a family. Gemma 3 states its length after scaling.
-func (f *fields) positions(family string) int {
+func (f *hfConfig) positions(family string) int {
 	n := f.optional(0, "max_position_embeddings")
 	if n <= 0 || family == "gemma3" {
 		return n

@@ -6,14 +6,14 @@ import (
 )
 
 // routed reads the expert count and top-k, and the expert width from the first width field present.
-func (f *fields) routed(s *shape, width ...string) {
+func (f *hfConfig) routed(s *shape, width ...string) {
 	s.experts = f.number("n_routed_experts")
 	s.topK = f.number("num_experts_per_tok")
 	s.expertWidth = f.number(width...)
 }
 
 // localExperts reads Mixtral-style models: every layer has experts of intermediate_size.
-func localExperts(f *fields, s *shape) {
+func localExperts(f *hfConfig, s *shape) {
 	f.routed(s, "intermediate_size")
 	f.expect("shared_intermediate_size", 0, "this family has no shared expert")
 	var types []int
@@ -23,7 +23,7 @@ func localExperts(f *fields, s *shape) {
 }
 
 // qwenExperts reads the experts of the Qwen families.
-func qwenExperts(f *fields, s *shape) {
+func qwenExperts(f *hfConfig, s *shape) {
 	f.routed(s, "moe_intermediate_size")
 	s.sharedWidth = f.optional(0, "shared_expert_intermediate_size")
 	f.optional(0, "intermediate_size") // applies only to dense layers, which are rejected below
@@ -35,7 +35,7 @@ func qwenExperts(f *fields, s *shape) {
 }
 
 // denseThenExperts reads leading dense layers followed by layers of routed and shared experts.
-func denseThenExperts(f *fields, s *shape) {
+func denseThenExperts(f *hfConfig, s *shape) {
 	if f.has("dense_intermediate_size") {
 		s.mlp = f.number("dense_intermediate_size")
 		f.routed(s, "moe_intermediate_size", "intermediate_size")
@@ -59,7 +59,7 @@ func denseThenExperts(f *fields, s *shape) {
 }
 
 // leadingDense counts the dense layers in an optional per-layer list. They must come first.
-func leadingDense[T comparable](f *fields, s *shape, field string, dense T) {
+func leadingDense[T comparable](f *hfConfig, s *shape, field string, dense T) {
 	list := byLayer[T](f, s, field)
 	if list == nil {
 		return
@@ -73,7 +73,7 @@ func leadingDense[T comparable](f *fields, s *shape, field string, dense T) {
 }
 
 // ernie reads ERNIE 4.5, whose config gives the first and last MoE layer.
-func ernie(f *fields, s *shape) {
+func ernie(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	f.expect("moe_layer_interval", 1, "experts in every layer after the dense ones")
 	if f.optional(-1, "moe_layer_end_index") != -1 {
@@ -83,20 +83,20 @@ func ernie(f *fields, s *shape) {
 }
 
 // hunyuan reads Hunyuan, whose shared expert has the width of a dense MLP.
-func hunyuan(f *fields, s *shape) {
+func hunyuan(f *hfConfig, s *shape) {
 	f.routed(s, "moe_intermediate_size", "intermediate_size")
 	s.sharedWidth = f.number("n_shared_experts") * f.number("intermediate_size")
 	f.hunyuanCommon()
 }
 
 // hunyuanDense reads Hunyuan's dense models, such as Hy-MT.
-func hunyuanDense(f *fields, s *shape) {
+func hunyuanDense(f *hfConfig, s *shape) {
 	dense(f, s)
 	f.hunyuanCommon()
 }
 
 // hunyuanCommon refuses cross-layer attention, under which layers share their KV cache.
-func (f *fields) hunyuanCommon() {
+func (f *hfConfig) hunyuanCommon() {
 	f.ignore("org_vocab_size")
 	if f.flag("use_cla", false) {
 		f.fail("use_cla", "true", "false")
@@ -104,7 +104,7 @@ func (f *fields) hunyuanCommon() {
 }
 
 // cohereExperts reads Cohere's MoE models, whose experts have intermediate_size.
-func cohereExperts(f *fields, s *shape) {
+func cohereExperts(f *hfConfig, s *shape) {
 	if !f.has("dense_intermediate_size") && f.has("intermediate_size") {
 		f.values["dense_intermediate_size"] = f.values["intermediate_size"]
 	}
@@ -112,7 +112,7 @@ func cohereExperts(f *fields, s *shape) {
 }
 
 // k2Horizon reads K2 Horizon and Jais 3: dense, MoE, or MoE with routed value projections.
-func k2Horizon(f *fields, s *shape) {
+func k2Horizon(f *hfConfig, s *shape) {
 	s.gated = f.text("attention_gate_func") != ""
 	if f.optional(0, "n_routed_experts") == 0 {
 		dense(f, s)

@@ -14,7 +14,7 @@ import (
 // family is a supported architecture.
 type family struct {
 	// read parses the family-specific fields.
-	read func(f *fields, s *shape)
+	read func(f *hfConfig, s *shape)
 	// defaults holds values for omitted fields as JSON. They come from the family's configuration
 	// class in Hugging Face transformers.
 	defaults string
@@ -144,7 +144,7 @@ const gemma3 = `{"vocab_size":262208,"num_attention_heads":8,"num_key_value_head
 func Families() []string { return slices.Sorted(maps.Keys(families)) }
 
 // family returns the model type that the config states.
-func (f *fields) family() string {
+func (f *hfConfig) family() string {
 	kind := strings.TrimSuffix(f.text("model_type"), "_text")
 	if strings.Contains(string(f.values["architectures"]), `"Longcat`) { // these configs lack a model_type
 		return "longcat_flash"
@@ -188,7 +188,7 @@ func unknownModelType(file, kind string, text []byte) error {
 }
 
 // shape reads the architecture fields of a known family. It returns nil for an invalid depth.
-func (f *fields) shape(name, kind string) *shape {
+func (f *hfConfig) shape(name, kind string) *shape {
 	known := families[kind]
 	f.setDefaults(known.defaults)
 	s := &shape{name: name, source: f.file, family: kind, matrices: 3}
@@ -229,10 +229,10 @@ func (f *fields) shape(name, kind string) *shape {
 var gates = []string{"silu", "swish", "gelu_pytorch_tanh", "gelu_tanh", "gelu", "situ", "swigluoai"}
 
 // dense reads a stack of identical dense layers.
-func dense(f *fields, s *shape) { s.mlp = f.number("intermediate_size") }
+func dense(f *hfConfig, s *shape) { s.mlp = f.number("intermediate_size") }
 
 // ungated reads older models whose MLP has two matrices. OPT has no rotary embedding.
-func ungated(f *fields, s *shape) {
+func ungated(f *hfConfig, s *shape) {
 	s.matrices, s.mlp = 2, f.optional(4*s.hidden, "intermediate_size")
 	if s.family == "opt" {
 		s.positions = 0

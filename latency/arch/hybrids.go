@@ -9,7 +9,7 @@ import (
 // nemotronH reads a stack of Mamba-2, attention, MLP and MoE blocks. A mixer and the following
 // feed-forward block count as one layer. Mamba-2 has the shapes of a gated delta net with one key
 // head per group.
-func nemotronH(f *fields, s *shape) {
+func nemotronH(f *hfConfig, s *shape) {
 	s.linear = &Linear{
 		KeyHeads: f.number("n_groups"), KeyDim: f.number("ssm_state_size"),
 		ValueHeads: f.number("mamba_num_heads"), ValueDim: f.number("mamba_head_dim"),
@@ -48,7 +48,7 @@ func nemotronH(f *fields, s *shape) {
 }
 
 // blocks returns Nemotron-H's block types, which a config gives as words or letters.
-func (f *fields) blocks() (list []string) {
+func (f *hfConfig) blocks() (list []string) {
 	if f.get("layers_block_type", &list, "a list of block types") {
 		return list
 	}
@@ -57,7 +57,7 @@ func (f *fields) blocks() (list []string) {
 
 // plamo2 reads Mamba layers with sliding-window attention in every mamba_step-th layer. Its Mamba
 // block has the state of a Mamba-2 block with one group.
-func plamo2(f *fields, s *shape) {
+func plamo2(f *hfConfig, s *shape) {
 	dense(f, s)
 	s.linear = &Linear{
 		KeyHeads: 1, KeyDim: f.number("mamba_d_state"), ValueHeads: f.number("mamba_num_heads"), ValueDim: s.headDim,
@@ -73,7 +73,7 @@ func plamo2(f *fields, s *shape) {
 }
 
 // kimiLinear reads latent attention in some layers and Kimi Delta Attention in the others.
-func kimiLinear(f *fields, s *shape) {
+func kimiLinear(f *hfConfig, s *shape) {
 	deepseek(f, s)
 	if dsa := f.nested("dsa_config"); dsa != nil { // Kimi K3.1
 		s.index = &Index{Heads: dsa.number("index_num_heads"), Dim: dsa.number("index_head_dim"), TopK: dsa.number("index_topk")}
@@ -103,7 +103,7 @@ func kimiLinear(f *fields, s *shape) {
 
 // qwenHybrid reads dense or MoE models with full attention in every n-th layer and linear attention
 // in the rest.
-func qwenHybrid(f *fields, s *shape) {
+func qwenHybrid(f *hfConfig, s *shape) {
 	if f.has("n_routed_experts") {
 		qwenExperts(f, s)
 	} else {
@@ -116,7 +116,7 @@ func qwenHybrid(f *fields, s *shape) {
 }
 
 // deltaNet reads the sizes of a gated delta net.
-func (f *fields) deltaNet() *Linear {
+func (f *hfConfig) deltaNet() *Linear {
 	return &Linear{
 		KeyHeads: f.number("linear_num_key_heads"), ValueHeads: f.number("linear_num_value_heads"),
 		KeyDim: f.number("linear_key_head_dim"), ValueDim: f.number("linear_value_head_dim"), Conv: f.optional(4, "linear_conv_kernel_dim"),
@@ -125,7 +125,7 @@ func (f *fields) deltaNet() *Linear {
 }
 
 // mobius reads Intern-S2-Mobius, a Qwen hybrid whose layers share num_blocks banks of experts.
-func mobius(f *fields, s *shape) {
+func mobius(f *hfConfig, s *shape) {
 	qwenHybrid(f, s)
 	banks := f.optional(4, "num_blocks")
 	if banks < 1 {
@@ -135,7 +135,7 @@ func mobius(f *fields, s *shape) {
 }
 
 // gigachat reads gated latent attention in the listed layers and gated delta nets in the rest.
-func gigachat(f *fields, s *shape) {
+func gigachat(f *hfConfig, s *shape) {
 	deepseek(f, s)
 	s.gated, s.linear = f.flag("gated_attention", true), f.deltaNet()
 	s.kinds = f.listed(s, "full_attention_layers", full, linear)
@@ -143,7 +143,7 @@ func gigachat(f *fields, s *shape) {
 
 // ling reads latent attention in every n-th layer. The others have lightning attention or
 // Kimi Delta Attention, whose state has the shape of a gated delta net's.
-func ling(f *fields, s *shape) {
+func ling(f *hfConfig, s *shape) {
 	deepseek(f, s)
 	heads, dim := f.optional(s.heads, "linear_num_heads"), f.optional(s.headDim, "linear_head_dim")
 	s.linear = &Linear{KeyHeads: heads, ValueHeads: heads, KeyDim: dim, ValueDim: dim, Conv: f.optional(0, "short_conv_kernel_size", "linear_conv_kernel_dim")}
@@ -155,7 +155,7 @@ func ling(f *fields, s *shape) {
 }
 
 // lfm2 reads gated short convolutions between attention layers, with or without experts.
-func lfm2(f *fields, s *shape) {
+func lfm2(f *hfConfig, s *shape) {
 	dense(f, s)
 	if f.has("n_routed_experts") {
 		denseThenExperts(f, s)
@@ -171,7 +171,7 @@ func lfm2(f *fields, s *shape) {
 }
 
 // lfm3 reads LFM2's layers plus sliding-window layers. It omits their per-head scalar gate.
-func lfm3(f *fields, s *shape) {
+func lfm3(f *hfConfig, s *shape) {
 	lfm2(f, s)
 	s.window = f.number("sliding_window")
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // period reads an interval n. Every n-th layer gets full attention and the rest get kind k.
-func (f *fields) period(s *shape, field string, fallback int, k kind) {
+func (f *hfConfig) period(s *shape, field string, fallback int, k kind) {
 	n := f.optional(fallback, field)
 	if n <= 0 || n > max(1, s.layers) {
 		f.fail(field, fmt.Sprint(n), fmt.Sprintf("a number from 1 to the layer count, %d", s.layers))
@@ -20,7 +20,7 @@ func (f *fields) period(s *shape, field string, fallback int, k kind) {
 
 // byLayer reads a per-layer list, or returns nil if it is absent or invalid. It drops trailing
 // entries for multi-token prediction layers.
-func byLayer[T any](f *fields, s *shape, field string) (list []T) {
+func byLayer[T any](f *hfConfig, s *shape, field string) (list []T) {
 	if !f.get(field, &list, "a list with an entry for each layer") {
 		return nil
 	}
@@ -33,7 +33,7 @@ func byLayer[T any](f *fields, s *shape, field string) (list []T) {
 
 // listed reads a list of layer indices and assigns one kind to those layers and another to the rest.
 // It returns nil if the field is absent.
-func (f *fields) listed(s *shape, field string, these, others kind) []kind {
+func (f *hfConfig) listed(s *shape, field string, these, others kind) []kind {
 	layers := f.layerIndices(s, field)
 	if layers == nil {
 		return nil
@@ -46,7 +46,7 @@ func (f *fields) listed(s *shape, field string, these, others kind) []kind {
 }
 
 // layerIndices reads a list of 0-based layer indices, or returns nil if it is absent or invalid.
-func (f *fields) layerIndices(s *shape, field string) (layers []int) {
+func (f *hfConfig) layerIndices(s *shape, field string) (layers []int) {
 	if !f.get(field, &layers, "a list of layers") {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (f *fields) layerIndices(s *shape, field string) (layers []int) {
 }
 
 // windows reads the sliding-window layers, unless the family's reader already has.
-func (f *fields) windows(s *shape) {
+func (f *hfConfig) windows(s *shape) {
 	width, firstWindowed := f.optional(0, "sliding_window"), f.optional(0, "max_window_layers")
 	if f.flag("use_sliding_window", true) && s.linear == nil && s.latent == nil && s.window == 0 && width > 0 {
 		s.window, s.kinds = width, slices.Repeat([]kind{windowed}, s.layers)
@@ -81,7 +81,7 @@ var kindNames = map[string]kind{
 }
 
 // setKinds sets each layer's attention kind from its name, unless types is nil.
-func (f *fields) setKinds(s *shape, types []string) {
+func (f *hfConfig) setKinds(s *shape, types []string) {
 	if types == nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (f *fields) setKinds(s *shape, types []string) {
 }
 
 // layerConfigs reads per_layer_config, where transformers 5 stores per-layer head overrides.
-func (f *fields) layerConfigs(s *shape) {
+func (f *hfConfig) layerConfigs(s *shape) {
 	const field = "per_layer_config"
 	var configs map[string]map[string]json.RawMessage
 	f.get(field, &configs, "an object keyed by layer index")
@@ -111,7 +111,7 @@ func (f *fields) layerConfigs(s *shape) {
 			f.refuse(field, "must list layers from 0 to %d, but lists %q", s.layers-1, key)
 			return
 		}
-		own := fields{file: f.file + ": " + field + "." + key, values: configs[key], read: map[string]bool{}}
+		own := hfConfig{file: f.file + ": " + field + "." + key, values: configs[key], read: map[string]bool{}}
 		heads := own.optional(0, "num_attention_heads")
 		kvHeads := own.optional(0, "num_key_value_heads")
 		dim := own.optional(0, "head_dim")

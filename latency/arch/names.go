@@ -179,7 +179,7 @@ func (m *Model) namedFormat(suffix string) precision.Format {
 
 // nearestOf returns the five names that share the longest prefix with name. It sorts the list.
 func nearestOf(names []string, name string) []string {
-	shared := func(other string) int { return lists.Common([]byte(name), []byte(other)) }
+	shared := func(other string) int { return lists.CommonPrefixLen([]byte(name), []byte(other)) }
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(shared(b), shared(a)) })
 	return names[:5]
 }

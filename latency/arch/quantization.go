@@ -77,7 +77,7 @@ type quantArgs struct {
 func (a quantArgs) isINT8() bool { return a.Bits == 8 && a.Type == "int" }
 
 // quantization reads the quantisation config, or returns nil if there is none.
-func (f *fields) quantization() *quantization {
+func (f *hfConfig) quantization() *quantization {
 	const what = "a quantisation config"
 	q := new(quantization)
 	if !f.get("quantization_config", q, what) && !f.get("compression_config", q, what) {

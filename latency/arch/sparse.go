@@ -8,7 +8,7 @@ import (
 // This file reads families with latent or sparse attention.
 
 // deepseek reads latent attention, an optional indexer, and experts after some dense layers.
-func deepseek(f *fields, s *shape) {
+func deepseek(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	if !f.flag("use_mla", true) { // DeepSeek-OCR
 		f.ignore("v_head_dim")
@@ -22,7 +22,7 @@ func deepseek(f *fields, s *shape) {
 	}
 }
 
-func (f *fields) latent(prefix string) *Latent {
+func (f *hfConfig) latent(prefix string) *Latent {
 	return &Latent{
 		QueryRank: f.optional(0, prefix+"q_lora_rank"), KVRank: f.number(prefix + "kv_lora_rank"), Rope: f.number(prefix + "qk_rope_head_dim"),
 		Nope: f.number(prefix + "qk_nope_head_dim"), Value: f.number(prefix + "v_head_dim"),
@@ -30,7 +30,7 @@ func (f *fields) latent(prefix string) *Latent {
 }
 
 // latentOverrides returns l with the sizes that are present replaced.
-func (f *fields) latentOverrides(prefix string, l Latent) *Latent {
+func (f *hfConfig) latentOverrides(prefix string, l Latent) *Latent {
 	l.QueryRank, l.KVRank = f.optional(l.QueryRank, prefix+"q_lora_rank"), f.optional(l.KVRank, prefix+"kv_lora_rank")
 	l.Nope, l.Rope = f.optional(l.Nope, prefix+"qk_nope_head_dim"), f.optional(l.Rope, prefix+"qk_rope_head_dim")
 	l.Value = f.optional(l.Value, prefix+"v_head_dim")
@@ -38,12 +38,12 @@ func (f *fields) latentOverrides(prefix string, l Latent) *Latent {
 	return &l
 }
 
-func (f *fields) index() *Index {
+func (f *hfConfig) index() *Index {
 	return &Index{Heads: f.number("index_n_heads"), Dim: f.number("index_head_dim"), TopK: f.number("index_topk"), Pool: f.optional(0, "index_kpool")}
 }
 
 // indexers reads which layers run an indexer. The rest reuse the previous layer's selection.
-func (f *fields) indexers(s *shape) {
+func (f *hfConfig) indexers(s *shape) {
 	if !f.has("indexer_types") {
 		f.expect("index_topk_freq", 1, "other values need indexer_types")
 	}
@@ -62,7 +62,7 @@ func (f *fields) indexers(s *shape) {
 }
 
 // dots3 reads sparse layers interleaved with sliding-window layers that have their own MLA sizes.
-func dots3(f *fields, s *shape) {
+func dots3(f *hfConfig, s *shape) {
 	deepseek(f, s)
 	s.window = f.number("sliding_window_size", "sliding_window")
 	if !f.has("per_layer_config") || f.has("swa_kv_lora_rank") {
@@ -81,7 +81,7 @@ func (s *shape) windowLatent(heads int, latent *Latent) {
 }
 
 // minimaxM3 reads grouped-query attention over the blocks that an indexer chooses.
-func minimaxM3(f *fields, s *shape) {
+func minimaxM3(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	c := struct {
 		Heads  int   `json:"sparse_num_index_heads"`
@@ -102,7 +102,7 @@ func minimaxM3(f *fields, s *shape) {
 
 // qwenSparse reads a Qwen hybrid whose attention layers have an indexer. vLLM keeps its
 // n-gram embeddings in host memory by default, so they are left out.
-func qwenSparse(f *fields, s *shape) {
+func qwenSparse(f *hfConfig, s *shape) {
 	qwenHybrid(f, s)
 	if budget := f.optional(0, "indexer_budget"); budget > 0 {
 		s.index = &Index{Heads: f.number("indexer_n_heads"), Dim: f.number("indexer_head_dim"), TopK: budget, Pool: f.number("indexer_compress_ratio")}
@@ -113,7 +113,7 @@ func qwenSparse(f *fields, s *shape) {
 
 // mistralLarge4 reads sparse latent attention in which some layers share an earlier KV cache.
 // Layers without rotary embedding are counted with the full cache entry size.
-func mistralLarge4(f *fields, s *shape) {
+func mistralLarge4(f *hfConfig, s *shape) {
 	deepseek(f, s)
 	if sources := byLayer[int](f, s, "kv_source_layers"); sources != nil {
 		s.override(func(i int, l *Layer) { l.Attention.SharedKV = sources[i] != i })
@@ -122,7 +122,7 @@ func mistralLarge4(f *fields, s *shape) {
 
 // hy4Flash reads sparse layers with pooled indexer keys, and sliding-window layers with their own
 // head sizes.
-func hy4Flash(f *fields, s *shape) {
+func hy4Flash(f *hfConfig, s *shape) {
 	s.window, s.index = f.number("sliding_window"), f.index()
 	s.index.Pool = f.optional(s.index.Pool, "compressed_indexer_compress_ratio")
 	denseThenExperts(f, s)
@@ -134,7 +134,7 @@ func hy4Flash(f *fields, s *shape) {
 
 // ignoreEngram accepts the fields of Engram n-gram tables. vLLM keeps the tables in host memory by
 // default (EngramConfig.cpu_offload).
-func (f *fields) ignoreEngram() {
+func (f *hfConfig) ignoreEngram() {
 	for name := range f.values {
 		if strings.HasPrefix(name, "engram_") {
 			f.ignore(name)
@@ -143,7 +143,7 @@ func (f *fields) ignoreEngram() {
 }
 
 // step5 reads Step 5, whose global layers attend to the blocks that an indexer selects.
-func step5(f *fields, s *shape) {
+func step5(f *hfConfig, s *shape) {
 	step(f, s)
 	if c := f.nested("sparse_config"); c != nil && c.flag("enabled", true) {
 		block := c.number("region_block_size")
@@ -154,7 +154,7 @@ func step5(f *fields, s *shape) {
 
 // longcat reads LongCat. Each of its num_layers blocks has two attention layers, two MLPs and one
 // MoE layer, and counts as two layers here.
-func longcat(f *fields, s *shape) {
+func longcat(f *hfConfig, s *shape) {
 	blocks := f.number("num_layers")
 	if blocks < 0 || blocks > maxLayers/2 {
 		f.fail("num_layers", fmt.Sprint(blocks), fmt.Sprint("a number from 1 to ", maxLayers/2))

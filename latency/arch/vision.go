@@ -108,7 +108,7 @@ func (v Vision) withFamily(modelType string) Vision {
 }
 
 // vision reads the image encoder. Where the config has other names for its size, it is taken to be a ViT-L/14.
-func (f *fields) vision() Vision {
+func (f *hfConfig) vision() Vision {
 	var c struct {
 		Type       string `json:"model_type"`
 		Layers     int    `json:"num_hidden_layers"`

@@ -11,7 +11,7 @@ import (
 
 // llama4 reads routed and shared experts in every n-th layer. Three layers in four use chunked
 // attention, which is modelled as a sliding window of the chunk size.
-func llama4(f *fields, s *shape) {
+func llama4(f *hfConfig, s *shape) {
 	f.routed(s, "intermediate_size")
 	s.sharedWidth = s.expertWidth
 	s.moeEvery, s.denseMLP = f.optional(1, "interleave_moe_layer_step"), f.optional(0, "intermediate_size_mlp")
@@ -23,7 +23,7 @@ func llama4(f *fields, s *shape) {
 
 // gemma4 reads separate head sizes for global layers, optional experts in parallel with the MLP, and
 // trailing layers that share an earlier KV cache.
-func gemma4(f *fields, s *shape) {
+func gemma4(f *hfConfig, s *shape) {
 	dense(f, s)
 	s.globalKVHeads, s.globalHeadDim = f.optional(0, "num_global_key_value_heads"), f.optional(0, "global_head_dim")
 	s.beside = f.flag("enable_moe_block", false)
@@ -60,14 +60,14 @@ func (a *Attention) setHeads(heads, kvHeads, dim int) {
 }
 
 // trinity reads Arcee's gated attention, which is global in every n-th layer.
-func trinity(f *fields, s *shape) {
+func trinity(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	s.gated, s.window = true, f.number("sliding_window")
 	f.period(s, "global_attn_every_n_layers", 4, windowed)
 }
 
 // step reads Step 3.5 and 3.7, omitting their per-head scalar gate.
-func step(f *fields, s *shape) {
+func step(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	var sparse []int
 	if raw := f.values["moe_layers_enum"]; len(raw) > 0 && raw[0] == '"' {
@@ -87,7 +87,7 @@ func step(f *fields, s *shape) {
 }
 
 // laguna reads per-layer query head counts. It omits a per-head scalar gate.
-func laguna(f *fields, s *shape) {
+func laguna(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	s.gated = string(f.values["gating"]) == `"per-element"`
 	if heads := byLayer[int](f, s, "num_attention_heads_per_layer"); heads != nil {
@@ -97,12 +97,12 @@ func laguna(f *fields, s *shape) {
 
 // inkling reads Inkling, which has no rotary embedding. Its relative position bias and
 // short convolutions are left out.
-func inkling(f *fields, s *shape) {
+func inkling(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	inklingAttention(f, s)
 }
 
-func inklingAttention(f *fields, s *shape) {
+func inklingAttention(f *hfConfig, s *shape) {
 	s.window, s.positions = f.number("sliding_window_size"), 0
 	s.kinds = f.listed(s, "local_layer_ids", windowed, full)
 	s.windowHeads(f.optional(0, "swa_num_attention_heads"), f.optional(0, "swa_num_key_value_heads"), f.optional(0, "swa_head_dim"))
@@ -110,7 +110,7 @@ func inklingAttention(f *fields, s *shape) {
 }
 
 // inkling2 reads Inkling 2, which has gated attention and may loop over its middle layers.
-func inkling2(f *fields, s *shape) {
+func inkling2(f *hfConfig, s *shape) {
 	const maxPasses = 64
 	f.routed(s, "moe_intermediate_size", "intermediate_size")
 	inklingAttention(f, s)
@@ -124,7 +124,7 @@ func inkling2(f *fields, s *shape) {
 }
 
 // iquest reads IQuest Q1, which gives its layer types as a prefix, a repeated block and a suffix.
-func iquest(f *fields, s *shape) {
+func iquest(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	var first, block, last []string
 	f.get("first_layers_types", &first, "a list of layer types")
@@ -140,7 +140,7 @@ func iquest(f *fields, s *shape) {
 }
 
 // plamo3 reads PLaMo 3, whose config may list a window for each layer (null for full attention).
-func plamo3(f *fields, s *shape) {
+func plamo3(f *hfConfig, s *shape) {
 	dense(f, s)
 	s.window = f.optional(0, "window_size")
 	for _, field := range []string{"interleaved_sliding_window", "sliding_window"} {
@@ -162,7 +162,7 @@ func plamo3(f *fields, s *shape) {
 
 // mimo reads MiMo V2. Its keys are wider than its values; heads of their mean size have
 // the same parameters, FLOPs and cache.
-func mimo(f *fields, s *shape) {
+func mimo(f *hfConfig, s *shape) {
 	denseThenExperts(f, s)
 	key, value := s.headDim, f.optional(s.headDim, "v_head_dim")
 	s.headDim, s.window = (key+value)/2, f.number("sliding_window", "sliding_window_size")

@@ -28,7 +28,7 @@ func Find(name string) (GPU, error) {
 		}
 	}
 	asked := describe(name)
-	matches := lists.Where(cards(), func(c card) bool { return c.matches(asked) })
+	matches := lists.Filter(cards(), func(c card) bool { return c.matches(asked) })
 	if matches == nil {
 		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPU(name, asked.product)}
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// account is the load that the router has sent to one rank.
-type account struct {
+// rankLoad is the load that the router has sent to one rank.
+type rankLoad struct {
 	worker, rank, target int32
 
 	requests int32
@@ -23,20 +23,20 @@ type account struct {
 
 // booking is the load that one request adds to an account.
 type booking struct {
-	account   *account
+	account   *rankLoad
 	prefill   int64
 	prefillNs uint64 // estimated duration; 0: none
 	path      *run   // end of its blocks in the tree
 	private   int64  // its blocks that are not in the tree, and so shared with no other request
 }
 
-// book adds a request's load to an account. k.words must hold the hashes of the prompt's blocks.
-func (k *router) book(q *request, a *account, nowMs float64) {
+// addLoad adds a request's load to an account. k.words must hold the hashes of the prompt's blocks.
+func (k *router) addLoad(q *request, a *rankLoad, nowMs float64) {
 	q.account = a
 	a.requests++
 	if k.TrackActiveBlocks {
-		q.path = k.blocks.hold(k.words, a)
-		q.private = max(q.tokens/int64(k.env.BlockSize)-int64(k.words.Len()), 0)
+		q.path = k.blocks.hold(k.blockHashes, a)
+		q.private = max(q.tokens/int64(k.env.BlockSize)-int64(k.blockHashes.Len()), 0)
 		a.blocks += q.private
 	}
 	if !k.TrackPrefillTokens {
@@ -67,7 +67,7 @@ func (k *router) unbook(q *request, nowMs float64) {
 }
 
 // endPrefill takes a request's prompt tokens off the account. A second call changes nothing.
-func (a *account) endPrefill(q *request, nowMs float64) {
+func (a *rankLoad) endPrefill(q *request, nowMs float64) {
 	if q.prefillNs > 0 {
 		at := slices.Index(a.timed, q)
 		a.timed = slices.Delete(a.timed, at, at+1)
@@ -81,7 +81,7 @@ func (a *account) endPrefill(q *request, nowMs float64) {
 
 // prefillTokens returns the active prefill load. With prefill_load_model latency, the load falls at the estimated speed
 // of the oldest prefill, and goes on falling after that prefill's own tokens are used up.
-func (a *account) prefillTokens(nowMs float64) int64 {
+func (a *rankLoad) prefillTokens(nowMs float64) int64 {
 	if len(a.timed) == 0 {
 		return a.prefill
 	}

@@ -32,7 +32,7 @@ type run struct {
 
 // holder counts the requests of one account whose prompts contain a run.
 type holder struct {
-	account  *account
+	account  *rankLoad
 	requests int32
 }
 
@@ -66,7 +66,7 @@ func (t *blockTree) match(words token.Packed) {
 }
 
 // hold adds a prompt to an account and returns the run in which it ends.
-func (t *blockTree) hold(words token.Packed, a *account) (at *run) {
+func (t *blockTree) hold(words token.Packed, a *rankLoad) (at *run) {
 	for depth := 0; depth < words.Len(); depth = at.hi {
 		r, end := t.child(at, words, depth)
 		if r == nil {
@@ -86,7 +86,7 @@ func (t *blockTree) hold(words token.Packed, a *account) (at *run) {
 }
 
 // release undoes the call of hold that returned r, from that run up to the root.
-func (t *blockTree) release(r *run, a *account) {
+func (t *blockTree) release(r *run, a *rankLoad) {
 	for ; r != nil; r = r.parent {
 		i := r.holder(a)
 		r.holders[i].requests--
@@ -123,6 +123,6 @@ func (t *blockTree) split(r *run, block int) *run {
 	return head
 }
 
-func (r *run) holder(a *account) int {
+func (r *run) holder(a *rankLoad) int {
 	return slices.IndexFunc(r.holders, func(h holder) bool { return h.account == a })
 }

@@ -13,14 +13,14 @@ import (
 //
 //	cost = prefill_load_scale × max(prefill blocks − credit, 0) + decode blocks
 //	       + decode_active_request_weight × active requests
-func (k *router) choose(q *request, nowMs float64) (*account, string) {
+func (k *router) choose(q *request, nowMs float64) (*rankLoad, string) {
 	candidates := k.candidates(q.rank)
 	least := int64(math.MaxInt64)
 	for _, a := range candidates {
 		a.shared = 0 // match sets it only where blocks are shared
 		least = min(least, a.prefillTokens(nowMs))
 	}
-	k.blocks.match(k.words)
+	k.blocks.match(k.blockHashes)
 	k.costs = k.costs[:0]
 	for _, a := range candidates {
 		t := k.terms(q, a, a.prefillTokens(nowMs), least)
@@ -37,7 +37,7 @@ func (k *router) choose(q *request, nowMs float64) (*account, string) {
 
 // terms returns the cost terms of a target. active is its prefill load in tokens, and least is the
 // minimum over all candidates.
-func (k *router) terms(q *request, a *account, active, least int64) routing.Terms {
+func (k *router) terms(q *request, a *rankLoad, active, least int64) routing.Terms {
 	size := int64(k.env.BlockSize)
 	t := routing.Terms{PrefillTokens: active, Requests: a.requests}
 	if k.TrackPrefillTokens {

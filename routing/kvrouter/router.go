@@ -47,16 +47,16 @@ type router struct {
 	env   routing.Environment
 	draws wyrand
 
-	ready    []*account // ranks that take requests, by ascending target
+	ready    []*rankLoad // ranks that take requests, by ascending target
 	blocks   blockTree
 	queue    queue
 	requests map[int32]*request // queued and active ones, by row
 
-	spare    []*request
-	scratch  token.Scratch
-	words    token.Packed // scratch: the block hashes of the prompt that is being admitted
-	eligible []*account   // scratch space for candidates
-	costs    []float64    // scratch space for choose
+	spare       []*request
+	scratch     token.Scratch
+	blockHashes token.Packed // scratch: the block hashes of the prompt that is being admitted
+	eligible    []*rankLoad  // scratch space for candidates
+	costs       []float64    // scratch space for choose
 }
 
 // request is a request from its arrival at the router to its end.
@@ -72,7 +72,7 @@ type request struct {
 }
 
 // overlapOn returns the request's cached blocks on a target, or 0 if the target started after the request arrived.
-func (q *request) overlapOn(a *account) int32 {
+func (q *request) overlapOn(a *rankLoad) int32 {
 	if int(a.target) < len(q.overlap) {
 		return q.overlap[a.target]
 	}
@@ -80,7 +80,7 @@ func (q *request) overlapOn(a *account) int32 {
 }
 
 // hostOverlapOn returns the blocks that follow the overlap in a target's host memory.
-func (q *request) hostOverlapOn(a *account) int32 {
+func (q *request) hostOverlapOn(a *rankLoad) int32 {
 	if int(a.target) < len(q.withHost) {
 		return q.withHost[a.target] - q.overlap[a.target]
 	}
@@ -89,7 +89,7 @@ func (q *request) hostOverlapOn(a *account) int32 {
 
 // cachedTokens estimates how many prompt tokens a target saves. Blocks in host memory count in part
 // (Dynamo's cache_hit_estimates_from_tiered_matches).
-func (k *router) cachedTokens(q *request, a *account) int64 {
+func (k *router) cachedTokens(q *request, a *rankLoad) int64 {
 	blocks := float64(q.overlapOn(a)) + float64(k.HostCacheHitWeight*float64(q.hostOverlapOn(a)))
 	return int64(math.Round(blocks * float64(k.env.BlockSize)))
 }
@@ -200,7 +200,7 @@ func (k *router) forget(q *request, nowMs float64) {
 }
 
 // candidates returns the ready targets with the given rank, or all of them if rank is −1.
-func (k *router) candidates(rank int32) []*account {
+func (k *router) candidates(rank int32) []*rankLoad {
 	if rank < 0 {
 		return k.ready
 	}
@@ -222,20 +222,20 @@ func (k *router) bestOverlap(q *request) (best int32) {
 
 // hasRoom reports whether some candidate is not busy for the class.
 func (k *router) hasRoom(c *class, q *request, nowMs float64) bool {
-	return slices.ContainsFunc(k.candidates(q.rank), func(a *account) bool { return float64(a.prefillTokens(nowMs)) <= c.busyAbove })
+	return slices.ContainsFunc(k.candidates(q.rank), func(a *rankLoad) bool { return float64(a.prefillTokens(nowMs)) <= c.busyAbove })
 }
 
 // admit chooses the target of a request and books its load there.
 func (k *router) admit(q *request, nowMs float64) routing.Choice {
-	k.words = k.words[:0]
+	k.blockHashes = k.blockHashes[:0]
 	if k.sharesBlocks() && q.prompt != nil {
-		k.words = q.prompt.Pack(&k.scratch, k.words, k.env.BlockSize)
+		k.blockHashes = q.prompt.Pack(&k.scratch, k.blockHashes, k.env.BlockSize)
 	}
 	a, reason := k.choose(q, nowMs)
 	if q.decision != nil {
 		q.decision.Overlaps(q.overlapOn(a), k.bestOverlap(q))
 	}
-	k.book(q, a, nowMs)
+	k.addLoad(q, a, nowMs)
 	return routing.Choice{Row: q.row, Target: a.target, Reason: reason}
 }
 
@@ -258,11 +258,11 @@ func (k *router) Tell(n routing.Notice, nowMs float64, released []routing.Choice
 // Topology implements [routing.Placement].
 func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice) []routing.Choice {
 	if c.State != routing.Ready {
-		k.ready = slices.DeleteFunc(k.ready, func(a *account) bool { return a.worker == c.Worker })
+		k.ready = slices.DeleteFunc(k.ready, func(a *rankLoad) bool { return a.worker == c.Worker })
 		return released
 	}
 	for rank, target := range c.Targets {
-		at, known := slices.BinarySearchFunc(k.ready, target, func(a *account, t int32) int { return cmp.Compare(a.target, t) })
+		at, known := slices.BinarySearchFunc(k.ready, target, func(a *rankLoad, t int32) int { return cmp.Compare(a.target, t) })
 		if !known {
 			k.ready = slices.Insert(k.ready, at, k.accountOf(c.Worker, int32(rank), target))
 		}
@@ -271,13 +271,13 @@ func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice
 }
 
 // accountOf returns a new account, or the existing one if the target rejoins with active requests.
-func (k *router) accountOf(worker, rank, target int32) *account {
+func (k *router) accountOf(worker, rank, target int32) *rankLoad {
 	for _, q := range k.requests {
 		if q.account != nil && q.account.target == target {
 			return q.account
 		}
 	}
-	return &account{worker: worker, rank: rank, target: target}
+	return &rankLoad{worker: worker, rank: rank, target: target}
 }
 
 // Settled implements [routing.Placement]: it admits queued requests while there is room.

@@ -27,12 +27,12 @@ func init() {
 	}, agentlog.OpenCodex)
 }
 
-func isClaude(s *signs) bool {
+func isClaude(s *leadingFields) bool {
 	return s.has("type", "isSidechain") || s.has("type", "sessionId", "uuid", "message", ".role") ||
 		slices.Contains(agentlog.ClaudeBookkeeping, s.top["type"]) && s.has("sessionId|leafUuid|snapshot")
 }
 
-func isCodex(s *signs) bool {
+func isCodex(s *leadingFields) bool {
 	return s.has("payload") && slices.Contains(agentlog.CodexTypes, s.top["type"])
 }
 

@@ -66,8 +66,8 @@ type Format struct {
 	// Needs lists the required fields, most distinctive first. The error for a near match uses them.
 	Needs []string
 
-	signs func(*signs) bool // like Sniff, on fields collected once for all formats
-	table bool              // skip Sniff for JSON input
+	signs func(*leadingFields) bool // like Sniff, on fields collected once for all formats
+	table bool                      // skip Sniff for JSON input
 	takes option
 	// dialectOf names the general format that reads this one's files in a mixed set.
 	dialectOf string

@@ -86,7 +86,7 @@ func registerReader(f Format, open func([]*trace.Input, readerkit.Options) (trac
 // registerOpener is [registerReader] for a format that needs all options.
 func registerOpener(f Format, open func([]*trace.Input, Options) (trace.Trace, error)) {
 	if f.signs == nil && f.Needs != nil {
-		f.signs = func(s *signs) bool { return s.has(f.Needs...) }
+		f.signs = func(s *leadingFields) bool { return s.has(f.Needs...) }
 	}
 	if isTable := f.Sniff; f.signs != nil {
 		f.Sniff = func(head []byte) bool { return f.table && isTable(head) || f.signs(signsOf(head)) }

@@ -51,7 +51,7 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 }
 
 // candidates returns the formats that match head and are not overridden by another match.
-func candidates(head []byte, s *signs) (alike []*Format) {
+func candidates(head []byte, s *leadingFields) (alike []*Format) {
 	if s.has("schema") && trace.SniffNative(head) {
 		f, _ := named(trace.Native)
 		return []*Format{f}
@@ -139,7 +139,7 @@ const (
 )
 
 // diagnose explains why a file matches no format. head begins at firstLine.
-func diagnose(file string, firstLine int, head []byte, s *signs) *usererr.Error {
+func diagnose(file string, firstLine int, head []byte, s *leadingFields) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
 			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).At(file).Remedy("%s", other.remedy)

@@ -32,7 +32,7 @@ func init() {
 		Name: vcr.Name, takes: blockSize | sessions,
 		About: "vllm-vcr captures: measured requests with block hashes",
 		Looks: `a first line {"meta": …}, then rows with prompt_tokens`,
-		signs: func(s *signs) bool { return s.has("prompt_tokens", "meta|block_hashes|itl_ms|itl_summary") },
+		signs: func(s *leadingFields) bool { return s.has("prompt_tokens", "meta|block_hashes|itl_ms|itl_summary") },
 		Over:  []string{mooncake.Name},
 	}, vcr.Open)
 }

@@ -22,7 +22,7 @@ func init() {
 		Name: delta.Name, Over: overMooncake, takes: blockSize | idRules | prompts,
 		About: "Mooncake rows whose turns hold only the tokens that they add to a session",
 		Looks: "Mooncake rows with context_mode: deltas_… or message_mode: delta",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			mode := strings.ToLower(s.top["context_mode"] + s.top["message_mode"])
 			if mode == "" {
 				return s.has("group_id", "session_id", "hash_ids") && delta.Synthesized(s.head)
@@ -34,7 +34,7 @@ func init() {
 		Name: agentic.Name, Over: overMooncake, takes: blockSize | idRules,
 		About: "Dynamo's agent graphs: Mooncake rows with dependencies",
 		Looks: "a header with the schema " + agentic.Schema + ", or rows with wait_for",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			return s.top["schema"] == agentic.Schema || s.has("wait_for") || s.has("play_id", "dependencies")
 		},
 	}, agentic.Open)
@@ -47,13 +47,13 @@ func init() {
 		Name: bailian.Name, Needs: []string{"parent_chat_id", "chat_id"}, Over: overMooncake, takes: blockSize | idRules,
 		About: "Qwen-Bailian usage traces: conversations with branches, ids of 16-token blocks",
 		Looks: "rows with chat_id and parent_chat_id",
-		signs: func(s *signs) bool { return s.has("chat_id", "parent_chat_id|hash_ids") },
+		signs: func(s *leadingFields) bool { return s.has("chat_id", "parent_chat_id|hash_ids") },
 	}, bailian.Open)
 	registerReader(Format{
 		Name: dynamo.Name, takes: blockSize | idRules,
 		About: "Dynamo request traces: request and tool events, sessions and sub-agents",
 		Looks: "events with the schema " + dynamo.Schema,
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			return strings.HasPrefix(cmp.Or(s.top["schema"], s.nested["schema"]), "dynamo.request.trace")
 		},
 	}, dynamo.Open)

@@ -9,16 +9,16 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// signs holds the field names at the start of a JSON file. One pass collects them for all formats. It
+// leadingFields holds the field names at the start of a JSON file. One pass collects them for all formats. It
 // tolerates malformed and truncated rows.
-type signs struct {
+type leadingFields struct {
 	top    map[string]string // top-level fields with their first string value; any other context mode replaces WholeTurns
 	nested map[string]string // nested fields
 	head   []byte
 }
 
-func signsOf(head []byte) *signs {
-	s := &signs{map[string]string{}, map[string]string{}, head}
+func signsOf(head []byte) *leadingFields {
+	s := &leadingFields{map[string]string{}, map[string]string{}, head}
 	if !bytes.Contains(head, []byte("{")) {
 		return s
 	}
@@ -57,7 +57,7 @@ var outsideNumbers = func() (keeps [256]uint8) {
 	return keeps
 }()
 
-func (s *signs) scan(row []byte) {
+func (s *leadingFields) scan(row []byte) {
 	for depth := 0; ; {
 		at := bytes.IndexAny(row, `"{}[]`)
 		if at < 0 {
@@ -101,9 +101,9 @@ func cutText(b []byte) (text, rest []byte) {
 }
 
 // has reports whether all fields occur. "a|b" matches either name, and ".a" a nested field.
-func (s *signs) has(fields ...string) bool { return len(s.lacks(fields)) == 0 }
+func (s *leadingFields) has(fields ...string) bool { return len(s.lacks(fields)) == 0 }
 
-func (s *signs) lacks(fields []string) []string {
+func (s *leadingFields) lacks(fields []string) []string {
 	return slices.DeleteFunc(slices.Clone(fields), func(field string) bool {
 		return slices.ContainsFunc(strings.Split(field, "|"), func(name string) bool {
 			_, ok := s.top[name]

@@ -12,12 +12,14 @@ import (
 // nested one.
 func init() {
 	// Mooncake rows may carry their text in additional fields.
-	counted := func(s *signs) bool { return s.has("input_length|input_tokens|hash_ids", "output_length|output_tokens") }
+	counted := func(s *leadingFields) bool {
+		return s.has("input_length|input_tokens|hash_ids", "output_length|output_tokens")
+	}
 	registerReader(Format{
 		Name:  trajectory.SWEAgent,
 		About: "SWE-agent trajectories: messages and durations of tools",
 		Looks: "an object with history or trajectory",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			return s.has("history|trajectory", ".role|.observation") && !s.has("messages") && !counted(s)
 		},
 	}, trajectory.OpenSWEAgent)
@@ -25,7 +27,7 @@ func init() {
 		Name: trajectory.MiniSWEAgent, Over: []string{chat.Name},
 		About: "mini-SWE-agent trajectories: messages with shell commands",
 		Looks: "a list of role and content, or an object with trajectory_format",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			return (s.has("role", "content") || s.has("trajectory_format|.mini_version")) && !counted(s)
 		},
 	}, trajectory.OpenMiniSWEAgent)
@@ -33,7 +35,7 @@ func init() {
 		Name:  chat.Name,
 		About: "chat logs: conversations as OpenAI messages or in ShareGPT's form",
 		Looks: "rows with messages or conversations",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			isConversation := s.has("messages|conversations|conversation", ".role|.from") && !counted(s)
 			isBareList := len(s.top) == 0 && s.has(".role", ".content")
 			return isConversation || isBareList
@@ -49,7 +51,7 @@ func init() {
 		Create: toFile(aiperf.NewWriter), Write: toStream(aiperf.NewWriter),
 		About: "AIPerf's multi-turn and single-turn data sets",
 		Looks: "rows with turns, text_input, or messages and output_length",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			isMultiTurn := s.has("turns", ".text|.texts|.messages")
 			isSingleTurn := s.has("text_input") || s.has("messages|text|texts", "output_length|message_mode")
 			isPayload := s.has("payload", ".messages")
@@ -61,7 +63,7 @@ func init() {
 		Create: toFile(aiperf.NewDAGWriter), Write: toStream(aiperf.NewDAGWriter),
 		About: "AIPerf's dag_jsonl: conversations that fork and spawn others",
 		Looks: "rows whose turns have forks or spawns",
-		signs: func(s *signs) bool {
+		signs: func(s *leadingFields) bool {
 			return s.has("session_id", "turns|orchestrator", ".forks|.spawns|spawns|pre_session_spawns")
 		},
 	}, aiperf.OpenDAG)

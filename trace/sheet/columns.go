@@ -350,7 +350,7 @@ func (c *columns) check(at trace.Place, head []byte) error {
 
 // noteChoices reports missing times and the choices between candidate columns. A choice is a doubt
 // unless the exporter defines it or the columns agree.
-func (f *file) noteChoices(report *trace.Report) {
+func (f *fileLayout) noteChoices(report *trace.Report) {
 	what := [roles]string{"arrival times", "input tokens", "output tokens"}
 	switch {
 	case f.has(arrival):

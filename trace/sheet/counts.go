@@ -81,7 +81,7 @@ func usageField(m meaning, key string) usage.Field {
 }
 
 // lengths reads a row's token counts. They are 0 if it has none, which hasCounts reports.
-func (r *reader) lengths(f *file, w *row) (hasCounts bool, err error) {
+func (r *reader) lengths(f *fileLayout, w *row) (hasCounts bool, err error) {
 	w.cached = -1
 	in, out := f.filled(input, r.cells), f.filled(output, r.cells)
 	if isMissing(r.cells[in]) && isMissing(r.cells[out]) {
@@ -123,7 +123,7 @@ func (c *columns) filled(r role, cells []string) int {
 }
 
 // length reads the prompt or the output of a row, from one column or from its parts.
-func (r *reader) length(f *file, what role, column int, at trace.Place) (int32, error) {
+func (r *reader) length(f *fileLayout, what role, column int, at trace.Place) (int32, error) {
 	if f.parts[what] != nil {
 		return r.sum(f, f.parts[what], at)
 	}
@@ -139,7 +139,7 @@ func isEmpty(cell string) bool {
 }
 
 // sum adds up cells of tokens, which may be empty.
-func (r *reader) sum(f *file, columns []int, at trace.Place) (int32, error) {
+func (r *reader) sum(f *fileLayout, columns []int, at trace.Place) (int32, error) {
 	var sum int64
 	for _, i := range columns {
 		if isUnknown(r.cells[i]) {
@@ -158,7 +158,7 @@ func isUnknown(count string) bool { return count == "-1" || isMissing(count) }
 
 // applyUsage reads a row's cached and reasoning tokens, and adds them where the provider counts them
 // apart.
-func (r *reader) applyUsage(f *file, w *row) error {
+func (r *reader) applyUsage(f *fileLayout, w *row) error {
 	report := usage.Report{CacheApart: r.format.cacheApart[w.model]}
 	lacksPrompt := f.parts[input] == nil && isMissing(r.cells[f.filled(input, r.cells)])
 	if lacksPrompt && f.options.guesses() { // the other counts would pass for it
@@ -190,7 +190,7 @@ func (r *reader) applyUsage(f *file, w *row) error {
 }
 
 // readRuns reads the runs of a response that has several, in place of the counts that sum them.
-func (r *reader) readRuns(f *file, w *row) {
+func (r *reader) readRuns(f *fileLayout, w *row) {
 	for _, run := range usage.Runs(gjson.Parse(f.textOf(runs, r.cells))) {
 		run.Model = cmp.Or(run.Model, w.model)
 		w.runs = append(w.runs, run)
@@ -198,7 +198,7 @@ func (r *reader) readRuns(f *file, w *row) {
 }
 
 // checkLengths leaves out a row without a prompt or an output, and refuses one that no model can have served.
-func (r *reader) checkLengths(f *file, w *row) error {
+func (r *reader) checkLengths(f *fileLayout, w *row) error {
 	longest, what := max(w.input, w.output), input
 	if w.output > w.input {
 		what = output
@@ -229,7 +229,7 @@ func (r *reader) checkLengths(f *file, w *row) error {
 }
 
 // largest names the column that adds most to a row's prompt or output.
-func (r *reader) largest(f *file, what role) string {
+func (r *reader) largest(f *fileLayout, what role) string {
 	others := [roles][]int{input: slices.Concat(f.means[cacheRead], f.means[cacheWrite]), output: f.means[reasoning]}
 	size := func(i int) int64 {
 		n, _ := f.Whole(r.cells[i], i)
@@ -269,7 +269,7 @@ func (c *columns) findThousands(head []byte) {
 }
 
 // tokens reads a cell of tokens.
-func (r *reader) tokens(f *file, column int, at trace.Place) (int32, error) {
+func (r *reader) tokens(f *fileLayout, column int, at trace.Place) (int32, error) {
 	text := r.cells[column]
 	n, ok := f.Whole(text, column)
 	if ok && n >= 0 && n <= math.MaxInt32 {

@@ -73,7 +73,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 }
 
 // describeFile adds the notes on one file, and finds its row of totals.
-func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
+func (f *format) describeFile(one *fileLayout, s *sums, report *trace.Report) {
 	if one.exporter != general {
 		addNote(report, &report.Minor, "read as an export of "+one.exporter.name)
 	}
@@ -100,7 +100,7 @@ func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
 }
 
 // partition returns the value of [trace.File].Partition.
-func (f *file) partition() string {
+func (f *fileLayout) partition() string {
 	var folders []string
 	for i, value := range f.constants {
 		if column := len(f.ownFields) + i; slices.Contains(f.read(), column) {
@@ -112,7 +112,7 @@ func (f *file) partition() string {
 
 // noteGuesses adds a note for each assumption about the file's times. chosen says that the user or
 // the publisher stated their unit.
-func (f *file) noteGuesses(r *trace.Report, chosen bool) {
+func (f *fileLayout) noteGuesses(r *trace.Report, chosen bool) {
 	if f.clock.unit != nil && !chosen && r.LastMs > r.FirstMs {
 		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))
 		switch {

@@ -85,7 +85,7 @@ func (m *measuring) hasDuration() bool { return m.has(latency) || m.has(ttft) &&
 
 // stampsEnds reports whether the columns of a file show that its times are ends: by the name of the time, by
 // nginx's name of the duration, or by another column of starts or ends in the first rows.
-func (f *file) stampsEnds(m *measuring, rows [][]string, ends []int) bool {
+func (f *fileLayout) stampsEnds(m *measuring, rows [][]string, ends []int) bool {
 	key := f.Keys[f.at(arrival)]
 	switch {
 	case !m.hasDuration():
@@ -112,7 +112,7 @@ func (f *file) stampsEnds(m *measuring, rows [][]string, ends []int) bool {
 }
 
 // findStep returns the step of a wall clock that is written without fractions of a second, or 0.
-func (f *file) findStep(rows [][]string) (stepMs float64) {
+func (f *fileLayout) findStep(rows [][]string) (stepMs float64) {
 	isCoarse := (f.clock.date || f.clock.unix && f.clock.unit == seconds) && !fraction.MatchString(f.first)
 	if !isCoarse {
 		return 0
@@ -131,7 +131,7 @@ func (f *file) findStep(rows [][]string) (stepMs float64) {
 
 // backdate moves a row from its end to its arrival. A coarse clock keeps its steps, so that the rows of each are
 // spread over it as in any other log.
-func (f *file) backdate(w *row, latencyMs float64) {
+func (f *fileLayout) backdate(w *row, latencyMs float64) {
 	m := f.measuring
 	if !m.fromEnds || !(latencyMs > 0 && latencyMs < maxOffsetMs) {
 		return
@@ -162,7 +162,7 @@ func (f *format) learnEnds(s stamps) {
 }
 
 // noteEnds says how the arrivals follow from a column of ends.
-func (f *file) noteEnds(report *trace.Report) {
+func (f *fileLayout) noteEnds(report *trace.Report) {
 	const subtracted = ", so each arrival is that time less the request's latency"
 	switch m := f.measuring; {
 	case m != nil && m.fromEnds && m.mayStampEnds:

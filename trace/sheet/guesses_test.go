@@ -32,8 +32,8 @@ func TestAHitOnAWholePromptSaysNothingOfTheBlockSize(t *testing.T) {
 
 func TestATornLineIsLeftOutOnlyWhereTheReaderMayGuess(t *testing.T) {
 	for plain, want := range map[bool]int{false: 7, true: 0} {
-		one := &file{suspectLine: 7, hasRows: true}
-		f := format{options: Options{Plain: plain}, files: map[*trace.Input]*file{nil: one}}
+		one := &fileLayout{suspectLine: 7, hasRows: true}
+		f := format{options: Options{Plain: plain}, files: map[*trace.Input]*fileLayout{nil: one}}
 		expect.Same(t, "found", []bool{f.dropTornLines(), f.dropTornLines()}, []bool{!plain, false})
 		expect.Same(t, "line", one.tornLine, want)
 	}

@@ -20,7 +20,7 @@ type images struct {
 }
 
 // readImages reads the images of a row that has its lengths.
-func (r *reader) readImages(f *file, w *row) {
+func (r *reader) readImages(f *fileLayout, w *row) {
 	count := func(m meaning) int32 {
 		text := f.textOf(m, r.cells)
 		if isUnknown(text) || text == "[]" {

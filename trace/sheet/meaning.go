@@ -159,7 +159,7 @@ func (c *columns) textOf(m meaning, cells []string) string {
 }
 
 // isRequest leaves out or refuses a row that is not one request to the chosen model.
-func (r *reader) isRequest(f *file, w *row) error {
+func (r *reader) isRequest(f *fileLayout, w *row) error {
 	if text := f.textOf(requestCount, r.cells); text != "" {
 		n, ok := f.Whole(text, f.means[requestCount][0])
 		if ok && n > 1 {
@@ -183,7 +183,7 @@ func (r *reader) isRequest(f *file, w *row) error {
 }
 
 // readPriority reads a row's priority. A column of words such as "high" is left unread, unless the user named it.
-func (r *reader) readPriority(f *file, w *row) error {
+func (r *reader) readPriority(f *fileLayout, w *row) error {
 	text := f.textOf(priority, r.cells)
 	if text == "" {
 		return nil
@@ -208,7 +208,7 @@ var (
 )
 
 // watchCacheStatus notes a state of the response cache that the reader does not know.
-func (r *reader) watchCacheStatus(f *file) {
+func (r *reader) watchCacheStatus(f *fileLayout) {
 	text := f.textOf(responseCache, r.cells)
 	if text == "" || f.exporter != general || f.options.Logged || r.census.oddCacheStatus != "" {
 		return
@@ -219,7 +219,7 @@ func (r *reader) watchCacheStatus(f *file) {
 }
 
 // isResponseHit reports whether a gateway answered a row from its own cache.
-func (f *file) isResponseHit(w *row, cells []string) bool {
+func (f *fileLayout) isResponseHit(w *row, cells []string) bool {
 	text := f.textOf(responseCache, cells)
 	isHit := isTrue(text) || !f.options.Logged && hitWord.MatchString(text) && !missWord.MatchString(text)
 	switch {

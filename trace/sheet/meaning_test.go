@@ -120,7 +120,7 @@ func shared(t *testing.T, tr trace.Trace) string {
 		n := &task.Nodes[0]
 		from, most := 0, 0
 		for i, words := range contexts {
-			if common := lists.Common(words, n.Input.Words(nil, blockSize)); common > most {
+			if common := lists.CommonPrefixLen(words, n.Input.Words(nil, blockSize)); common > most {
 				from, most = i+1, common
 			}
 		}

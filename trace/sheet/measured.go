@@ -131,7 +131,7 @@ func (c *columns) namesMeasuredTimes() bool {
 }
 
 // findMeasures finds the measured times of a file, whose clock must be known.
-func (f *file) findMeasures(head []byte) *measuring {
+func (f *fileLayout) findMeasures(head []byte) *measuring {
 	m := f.measureColumns()
 	if f.first == "" || !m.isTimed() {
 		return f.outcomesOf(m)
@@ -160,10 +160,10 @@ func (f *file) findMeasures(head []byte) *measuring {
 }
 
 // sampleOrder returns the order in which the dates of the first rows can be read.
-func (f *file) sampleOrder() table.DateOrder { return cmp.Or(f.order, table.DayFirst) }
+func (f *fileLayout) sampleOrder() table.DateOrder { return cmp.Or(f.order, table.DayFirst) }
 
 // outcomesOf returns only the columns that say whether a request failed, or nil.
-func (f *file) outcomesOf(m *measuring) *measuring {
+func (f *fileLayout) outcomesOf(m *measuring) *measuring {
 	clear(m.columns[:status])
 	if len(m.read()) == 0 || !f.options.guesses() {
 		return nil
@@ -173,7 +173,7 @@ func (f *file) outcomesOf(m *measuring) *measuring {
 
 // adoptOutcomes reads the instances and the outcomes that only later rows have. Times stay as they are, because the
 // first rows decide their units.
-func (f *file) adoptOutcomes() {
+func (f *fileLayout) adoptOutcomes() {
 	found := f.measureColumns()
 	if f.measuring == nil || !f.measuring.isTimed() {
 		f.measuring = f.outcomesOf(found)
@@ -217,7 +217,7 @@ func unitFor(number, leastMs float64) *unit {
 
 // findUnits gives each duration the unit that its name states, or else the one in which it is usual.
 // A TTFT takes the unit of the latency if that is possible.
-func (f *file) findUnits(m *measuring, rows [][]string) {
+func (f *fileLayout) findUnits(m *measuring, rows [][]string) {
 	typical := func(what measure, perToken bool) float64 {
 		return median(rows, func(cells []string) float64 {
 			number, ok := f.Number(cells[m.columns[what][0]])
@@ -257,7 +257,7 @@ func (f *file) findUnits(m *measuring, rows [][]string) {
 }
 
 // sinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
-func (f *file) sinceArrival(cells []string, column int, order table.DateOrder) float64 {
+func (f *fileLayout) sinceArrival(cells []string, column int, order table.DateOrder) float64 {
 	if !f.clock.date {
 		from, _, _ := f.number(f.timeText(cells))
 		to, k, ok := f.number(cells[column])
@@ -278,7 +278,7 @@ func (f *file) sinceArrival(cells []string, column int, order table.DateOrder) f
 }
 
 // duration reads a cell such as 72, "72 ms" or "1m3.5s" in ms. It is NaN for any other.
-func (m *measuring) duration(f *file, what measure, cells []string) float64 {
+func (m *measuring) duration(f *fileLayout, what measure, cells []string) float64 {
 	if !m.has(what) {
 		return math.NaN()
 	}
@@ -301,7 +301,7 @@ type served struct {
 }
 
 // measure reads how a row's request was served.
-func (r *reader) measure(f *file, w *row, slab *trace.Slab) {
+func (r *reader) measure(f *fileLayout, w *row, slab *trace.Slab) {
 	m := f.measuring
 	if m == nil {
 		return
@@ -375,7 +375,7 @@ func (m *measuring) read() (columns []int) {
 }
 
 // noteMeasures says which columns hold the measured times, and which units were assumed.
-func (f *file) noteMeasures(report *trace.Report) {
+func (f *fileLayout) noteMeasures(report *trace.Report) {
 	m := f.measuring
 	if m == nil || !m.isTimed() {
 		return

@@ -145,7 +145,7 @@ func (c *columns) isNamed(word string) bool {
 }
 
 // checkNamed refuses the names that a file lacks. found reports whether an awaited one has turned up.
-func (f *file) checkNamed(found func(name string) bool) error {
+func (f *fileLayout) checkNamed(found func(name string) bool) error {
 	var p setting.Problems
 	for _, t := range f.options.Columns.things() {
 		i, required := f.named[t.word], t.word == roleWords[input] || t.word == roleWords[output]
@@ -160,7 +160,7 @@ func (f *file) checkNamed(found func(name string) bool) error {
 }
 
 // unknownColumn refuses a setting that names a column which the file lacks.
-func (f *file) unknownColumn(field, name string) *setting.Error {
+func (f *fileLayout) unknownColumn(field, name string) *setting.Error {
 	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.header.File.Name()).
 		Remedy("Use one of its columns: %s", f.list())
 	return invalid.Setting(field, name, message)

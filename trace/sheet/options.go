@@ -45,7 +45,7 @@ func Idle(blockSize int, ids, cover string) error {
 }
 
 // check returns a setting error for each option that a file gives nothing to act on.
-func (o *Options) check(f *file) error {
+func (o *Options) check(f *fileLayout) error {
 	var p setting.Problems
 	fileName := f.header.File.Name()
 	needColumn := func(isSet bool, field, value, column string, m meaning) {

@@ -47,7 +47,7 @@ type failure struct {
 }
 
 // leaveOutFailure leaves out a row that ended without an answer, and keeps it for the report if it is a miss.
-func (r *reader) leaveOutFailure(f *file, w *row) error {
+func (r *reader) leaveOutFailure(f *fileLayout, w *row) error {
 	if err := r.isRequest(f, w); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (f *format) failedNodes() (nodes []trace.Node) {
 
 // reasonFor returns the reason for leaving out a request that ended without an answer. The servers are not to
 // blame for a cancellation, nor for a 4xx status other than a timeout or a rate limit.
-func (f *file) reasonFor(cells []string) string {
+func (f *fileLayout) reasonFor(cells []string) string {
 	const requestTimeout, tooManyRequests = 408, 429
 	m := f.measuring
 	if !f.options.guesses() || f.id >= 0 {

@@ -19,7 +19,7 @@ const (
 )
 
 // dropOverlap takes out of a row's prompt and output what its total shows to be counted twice.
-func (r *reader) dropOverlap(f *file, w *row) {
+func (r *reader) dropOverlap(f *fileLayout, w *row) {
 	if f.parts[input] == nil || !f.says(total) {
 		return
 	}

@@ -61,7 +61,7 @@ type reader struct {
 	earliest, latest time.Duration // dates of the rows built so far
 
 	input *trace.Input // input of the last row; saves two map lookups per row
-	file  *file
+	file  *fileLayout
 	total *sums
 }
 
@@ -158,7 +158,7 @@ func nameIn(cell string, slab *trace.Slab) string {
 }
 
 // call reads a row's counts, and leaves it out if they are not those of a call.
-func (r *reader) call(f *file, w *row, line []byte) error {
+func (r *reader) call(f *fileLayout, w *row, line []byte) error {
 	hasCounts, err := r.lengths(f, w)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (r *reader) call(f *file, w *row, line []byte) error {
 }
 
 // identify reads a row's session and ids, and leaves it out if it is no request.
-func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
+func (r *reader) identify(f *fileLayout, w *row, slab *trace.Slab) error {
 	if f.says(session) {
 		w.session = nameIn(f.textOf(session, r.cells), slab)
 		if table.Shortened(w.session) {
@@ -216,7 +216,7 @@ func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
 }
 
 // time reads a row's arrival.
-func (r *reader) time(f *file, w *row) error {
+func (r *reader) time(f *fileLayout, w *row) error {
 	if !f.has(arrival) {
 		return nil
 	}

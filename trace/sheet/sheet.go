@@ -50,8 +50,8 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	return nil, f.unordered.timeFault("dates like 2024-03-01", message)
 }
 
-// file is the layout detected from the start of a file.
-type file struct {
+// fileLayout is the layout detected from the start of a file.
+type fileLayout struct {
 	*columns
 	times
 	header trace.Place
@@ -65,7 +65,7 @@ type file struct {
 }
 
 // timeFault refuses the file's arrival column as a whole.
-func (f *file) timeFault(want string, message *usererr.Error) error {
+func (f *fileLayout) timeFault(want string, message *usererr.Error) error {
 	return f.header.Fault(f.name(arrival), strconv.Quote(f.first), want).Worded(message)
 }
 
@@ -74,10 +74,10 @@ type format struct {
 	name      string
 	options   Options
 	inputs    []*trace.Input
-	files     map[*trace.Input]*file // without empty files
-	timed     *file                  // first file with dates, else first with times
-	mixed     bool                   // some have dates, others times from 0
-	unordered *file                  // a file with ambiguous dates like 01/02/2024
+	files     map[*trace.Input]*fileLayout // without empty files
+	timed     *fileLayout                  // first file with dates, else first with times
+	mixed     bool                         // some have dates, others times from 0
+	unordered *fileLayout                  // a file with ambiguous dates like 01/02/2024
 
 	order     table.DateOrder
 	firstDate time.Time
@@ -105,7 +105,7 @@ type format struct {
 
 // newFormat reads the start of each file.
 func newFormat(inputs []*trace.Input, o Options) (*format, error) {
-	f := &format{options: o, inputs: inputs, files: map[*trace.Input]*file{}, name: Name}
+	f := &format{options: o, inputs: inputs, files: map[*trace.Input]*fileLayout{}, name: Name}
 	for _, in := range inputs {
 		if err := f.add(in); err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func (f *format) add(in *trace.Input) error {
 		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
 		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", header).Worded(message)
 	}
-	one := &file{columns: c, header: trace.Place{File: in, Line: skipped + int32(max(c.Line, 1))}, above: skipped + int32(c.LastLine)}
+	one := &fileLayout{columns: c, header: trace.Place{File: in, Line: skipped + int32(max(c.Line, 1))}, above: skipped + int32(c.LastLine)}
 	f.keepIDs = f.keepIDs || c.id >= 0
 	f.files[in] = one
 	if c.root != nil {

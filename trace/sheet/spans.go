@@ -34,7 +34,7 @@ type node struct {
 const maxAncestors = 1000
 
 // spanID returns the hash of a row's own id or its parent's. Such ids may repeat in other traces.
-func (f *file) spanID(id string, cells []string) uint64 {
+func (f *fileLayout) spanID(id string, cells []string) uint64 {
 	if id == "" {
 		return 0
 	}
@@ -43,13 +43,13 @@ func (f *file) spanID(id string, cells []string) uint64 {
 }
 
 // isCallKind reports whether a row's kind is that of a model's call.
-func (f *file) isCallKind(cells []string) bool {
+func (f *fileLayout) isCallKind(cells []string) bool {
 	text := f.textOf(kind, cells)
 	return text == "" || strings.EqualFold(text, f.exporter.callKind) || table.Key(text) == f.exporter.callKind
 }
 
 // isSpanCall leaves out a row of a tree that is no call. Its counts must have been read.
-func (r *reader) isSpanCall(f *file, w *row) error {
+func (r *reader) isSpanCall(f *fileLayout, w *row) error {
 	s, isCall := &r.format.spans, f.isCallKind(r.cells) || r.format.options.Plain
 	id := uint64(token.Chain(token.Key(token.Identity(w.at.File.Path())), uint64(w.at.Line)))
 	if f.ownID >= 0 && r.cells[f.ownID] != "" {

@@ -23,9 +23,9 @@ const (
 type ticks map[float64]int
 
 // fileTicks holds the ticks of each file, during validation. They are nil once a row has a finer time, or none.
-type fileTicks map[*file]ticks
+type fileTicks map[*fileLayout]ticks
 
-func (all fileTicks) add(f *file, ms float64) {
+func (all fileTicks) add(f *fileLayout, ms float64) {
 	switch t, seen := all[f]; {
 	case seen && t == nil:
 	case math.Mod(ms, secondMs) != 0:
@@ -38,7 +38,7 @@ func (all fileTicks) add(f *file, ms float64) {
 }
 
 // zeroMs returns what a file's clock shows at time 0 of the trace.
-func (f *format) zeroMs(one *file) float64 {
+func (f *format) zeroMs(one *fileLayout) float64 {
 	if !one.clock.date {
 		return 0
 	}
@@ -92,7 +92,7 @@ var fraction = regexp.MustCompile(`(^\d+|:\d\d)[.,]\d`)
 // chooseSpreading returns the spreading that undoes a coarse clock. Published traces keep their times, and so do the
 // results of runs.
 func (f *format) chooseSpreading(all fileTicks, report *trace.Report) spreading {
-	var one *file // the first with whole seconds
+	var one *fileLayout // the first with whole seconds
 	t := ticks{}
 	for _, in := range f.inputs {
 		for ms, rows := range all[f.files[in]] {

@@ -14,7 +14,7 @@ import (
 )
 
 // fileOf returns what the start of a file shows.
-func fileOf(t *testing.T, text string) *file {
+func fileOf(t *testing.T, text string) *fileLayout {
 	t.Helper()
 	inputs, err := trace.OpenInputs(tracetest.File(t, "t.csv", text))
 	expect.NoError(t, err)
@@ -140,7 +140,7 @@ func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
 	} {
 		expect.Same(t, c, of(c.stepMs, c.rows).stepMs(c.inSeconds), c.want)
 	}
-	all, f := fileTicks{}, &file{}
+	all, f := fileTicks{}, &fileLayout{}
 	for _, ms := range []float64{1000, 1000, 2000} {
 		all.add(f, ms)
 	}
@@ -170,8 +170,8 @@ func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 		{Options{}, inMs, uneven, 7, "1000 true"},
 		{Options{}, inMs, uneven, 12, "1000 false"},
 	} {
-		one := &file{columns: &columns{id: -1}, times: times{clock: c.clock}}
-		f := &format{options: c.o, inputs: []*trace.Input{nil}, files: map[*trace.Input]*file{nil: one}}
+		one := &fileLayout{columns: &columns{id: -1}, times: times{clock: c.clock}}
+		f := &format{options: c.o, inputs: []*trace.Input{nil}, files: map[*trace.Input]*fileLayout{nil: one}}
 		s := f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{OutOfOrder: c.stepsBack})
 		expect.Same(t, c, fmt.Sprint(s.widthMs, s.newestFirst), c.want)
 		one.id = 0
@@ -193,11 +193,11 @@ func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 		{0, 1499, 8501}, {1000, 1499, 9000}, {1000, 1500, 8000}, {0, 20_000, 0}, {0, -1, 10_000}, {0, maxOffsetMs, 10_000},
 	} {
 		w := &row{timeMs: 10_000}
-		(&file{columns: &columns{measuring: &measuring{fromEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
+		(&fileLayout{columns: &columns{measuring: &measuring{fromEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
 		expect.Same(t, c, w.timeMs, c.want)
 	}
 	w := &row{timeMs: 10, date: time.Second}
-	(&file{columns: &columns{measuring: &measuring{fromEnds: true}}, times: times{clock: clock{date: true}}}).backdate(w, 12.5)
+	(&fileLayout{columns: &columns{measuring: &measuring{fromEnds: true}}, times: times{clock: clock{date: true}}}).backdate(w, 12.5)
 	expect.Same(t, "a date", fmt.Sprint(w.timeMs, w.date), "-2.5 987.5ms")
 
 	for _, c := range []struct {

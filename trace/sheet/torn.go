@@ -13,7 +13,7 @@ import (
 const tornLine = "the last line is cut off"
 
 // isTorn reports whether a malformed line is the beginning of a row.
-func (f *file) isTorn(line []byte) bool {
+func (f *fileLayout) isTorn(line []byte) bool {
 	if f.root != nil {
 		return errors.Is(json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 	}
@@ -24,7 +24,7 @@ func (f *file) isTorn(line []byte) bool {
 }
 
 // endsInTornDate reports whether a row whose date cannot be read ends with the beginning of one.
-func (f *file) endsInTornDate(cells []string) bool {
+func (f *fileLayout) endsInTornDate(cells []string) bool {
 	text := cells[f.at(arrival)]
 	isLast := f.at(arrival) == len(f.ownFields)-1
 	return isLast && f.clock.date && len(text) < len(f.first) && (text == "" || text[0]-'0' <= 9)

@@ -85,7 +85,7 @@ func (c *columns) read() []int {
 }
 
 // notRead lists the columns and fields that were not read. An object of which nothing is read stands for its fields.
-func (f *file) notRead() (names []string) {
+func (f *fileLayout) notRead() (names []string) {
 	read := slices.DeleteFunc(f.read(), func(i int) bool { // an endpoint only tells what a row without counts is
 		return i != f.class && slices.Contains(f.means[endpoint], i)
 	})
@@ -118,7 +118,7 @@ func (f *file) notRead() (names []string) {
 }
 
 // noteDoubts notes the unread columns that look as if they would change a result.
-func (f *file) noteDoubts(report *trace.Report) {
+func (f *fileLayout) noteDoubts(report *trace.Report) {
 	var doubts, work, flags []string
 	proposed := map[readerkit.Look]bool{}
 	for _, s := range f.suspicions {

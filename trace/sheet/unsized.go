@@ -22,7 +22,7 @@ var noGeneration = regexp.MustCompile(`(?i)^(get|head|options|delete)\b|health|m
 var requestLine = regexp.MustCompile(`(?:^|[^\\]"|[,;\t|] ?)([A-Z]{3,7} \\?/\S*) HTTP\\?/[\d.]+(?:[",;\t|]|\s*$)`)
 
 // isOtherCall reports whether a row names a method, a path or a call type that generates nothing.
-func (r *reader) isOtherCall(f *file, line []byte) bool {
+func (r *reader) isOtherCall(f *fileLayout, line []byte) bool {
 	if m := requestLine.FindSubmatch(line); m != nil && noGeneration.Match(m[1]) {
 		return true
 	}
@@ -31,12 +31,12 @@ func (r *reader) isOtherCall(f *file, line []byte) bool {
 
 // borrows reports whether the rows of a file may borrow lengths. Published traces and the results of runs
 // mean their zeros.
-func (f *format) borrows(one *file) bool {
+func (f *format) borrows(one *fileLayout) bool {
 	return f.options.guesses() && !f.options.Seconds && one.id < 0 && !f.lenders.none
 }
 
 // isUnsized reports whether a row that lacks a count, and did not fail, is a request that was served.
-func (r *reader) isUnsized(f *file, w *row, line []byte) bool {
+func (r *reader) isUnsized(f *fileLayout, w *row, line []byte) bool {
 	if !r.format.borrows(f) || w.runs != nil {
 		return false
 	}

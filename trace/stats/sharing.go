@@ -41,7 +41,7 @@ type sharingCount struct {
 	trie     tasks.Trie[use]
 	lastUsed fenwick     // number of blocks last used by each prompt
 	slopes   map[int]int // see newCurve
-	found    []stretch
+	found    []blockRun
 }
 
 // use records the users of a run of blocks.
@@ -52,7 +52,7 @@ type use struct {
 	session uint64 // 0 if there were several
 }
 
-type stretch struct{ prompt, blocks int }
+type blockRun struct{ prompt, blocks int }
 
 // prompt counts a prompt and returns the number of its tokens reused from the same task. A block that an
 // earlier prompt only started counts with the tokens that it had then.
@@ -64,7 +64,7 @@ func (c *sharingCount) prompt(words []uint64, tokens int, task, session uint64) 
 	c.found = c.found[:0]
 	hits := c.trie.Add(words, use{me, task, tokens, session}, func(blocks int, u *use) {
 		if n := len(c.found); n == 0 || c.found[n-1].prompt != u.prompt {
-			c.found = append(c.found, stretch{prompt: u.prompt})
+			c.found = append(c.found, blockRun{prompt: u.prompt})
 		}
 		c.found[len(c.found)-1].blocks += blocks
 		depth += blocks

@@ -3,8 +3,8 @@ package lists
 
 import "slices"
 
-// Where returns the items that have a property, or nil.
-func Where[S ~[]T, T any](list S, holds func(T) bool) (kept S) {
+// Filter returns the items that have a property, or nil.
+func Filter[S ~[]T, T any](list S, holds func(T) bool) (kept S) {
 	for _, item := range list {
 		if holds(item) {
 			kept = append(kept, item)
@@ -21,8 +21,8 @@ func Sum[N int | int32 | int64 | float64](list []N) (sum N) {
 	return sum
 }
 
-// Common returns the length of the common prefix of two lists.
-func Common[T comparable](a, b []T) int {
+// CommonPrefixLen returns the length of the common prefix of two lists.
+func CommonPrefixLen[T comparable](a, b []T) int {
 	b = b[:min(len(a), len(b))]
 	for i := range b {
 		if a[i] != b[i] {

@@ -23,7 +23,7 @@ func baseOf(t *testing.T, keys string) *config.Base {
 
 // diagnoserOf has found some causes in a run whose longest call has 5,000 tokens.
 func diagnoserOf(t *testing.T, keys string, causes ...misses.Cause) *diagnoser {
-	d := &diagnoser{Diagnosis: &Diagnosis{Explanation: &misses.Explanation{}}, run: &misses.Run{Run: &rundir.Run{}}, longest: []int{5000}, lab: &sweep.Lab{}}
+	d := &diagnoser{Diagnosis: &Diagnosis{Explanation: &misses.Explanation{}}, run: &misses.Run{Run: &rundir.Run{}}, longest: []int{5000}, lab: &sweep.TrialBuilder{}}
 	for _, c := range causes {
 		d.Causes = append(d.Causes, misses.Reason{Cause: c})
 	}

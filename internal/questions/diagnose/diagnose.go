@@ -76,7 +76,7 @@ type diagnoser struct {
 	*Diagnosis
 	options Options
 	run     *misses.Run
-	lab     *sweep.Lab
+	lab     *sweep.TrialBuilder
 	point   *sweep.Point // the run's configuration; nil if it cannot be simulated
 	traced  bool         // the lab has the run's trace
 	played  trace.Trace  // the trace as the run played it
@@ -261,7 +261,7 @@ func (d *diagnoser) configure() {
 	target, _ := json.Marshal(d.Target) // its bounds are finite
 	sources := config.Sources{File: filepath.Join(d.dir, rundir.InfoFile), Trace: d.options.Trace, Traceless: true,
 		Short: []config.Short{{Flag: "--slo", Set: "sla=null"}, {Flag: "--slo", Set: "sla=" + string(target)}}}
-	d.lab = &sweep.Lab{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
+	d.lab = &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
 	var base *config.Base
 	var err error
 	if s := d.options.setup; s != nil {

@@ -19,7 +19,7 @@ type Alternative struct {
 	Setting string `json:"setting"` // as --set takes it
 	Speed   *Speed `json:"speed"`   // under the load of [Check.Focus]
 
-	servers     *servers
+	servers     *measuredFleet
 	misfit      float64
 	imageTokens int // of an image that it adds to each request of the loads that are not normal
 }
@@ -29,17 +29,17 @@ var olderPresets = map[string][]string{"vllm": {"vllm-0.12", "vllm-0.8"}, "sglan
 
 // suspects returns the descriptions that are easily mistaken for the given one, and the usual reasons for a slow
 // server. Fits and checks both try them. An engine's log has no loads.
-func (s *servers) suspects(loads []*measurement.Load) []neighbour {
+func (s *measuredFleet) suspects(loads []*measurement.Load) []similarConfig {
 	e := &s.plan.Pools[0].Engine
-	all := append(s.nearby(), neighbour{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
+	all := append(s.nearby(), similarConfig{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
 	for _, preset := range olderPresets[e.Backend] {
-		all = append(all, neighbour{name: preset + " or older", key: "latency.engine", value: preset})
+		all = append(all, similarConfig{name: preset + " or older", key: "latency.engine", value: preset})
 	}
 	if n := s.stated; n > 1 && !s.pooled {
-		all = append(all, neighbour{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
+		all = append(all, similarConfig{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
 	}
 	if e.EnablePrefixCaching && assumesHits(loads) {
-		all = append(all, neighbour{name: "no prefix caching", key: "engine.enable_prefix_caching", value: false})
+		all = append(all, similarConfig{name: "no prefix caching", key: "engine.enable_prefix_caching", value: false})
 	}
 	return all
 }
@@ -53,7 +53,7 @@ func assumesHits(loads []*measurement.Load) bool {
 // nameAlternatives gives a fit the explanations of a [Check] for what a factor cannot show: images, and a TTFT that
 // stays off. Prompts of equal length that miss the cache pass for time outside the engine, so that is checked too.
 func (f *fitter) nameAlternatives(ctx context.Context, o *Outcome) {
-	doubtsTTFT := o.Findings.Has("ttft_unexplained") || assumesHits(f.loads) && f.at.requestMs > usualScatterMs
+	doubtsTTFT := o.Findings.Has("ttft_unexplained") || assumesHits(f.loads) && f.params.requestMs > usualScatterMs
 	doubtsSpeed := o.Refusal != nil || o.Findings.Has("description_in_doubt")
 	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 && slices.ContainsFunc(f.loads, func(l *measurement.Load) bool { return l.Rebuilt })
 	if !doubtsTTFT && !(doubtsSpeed && mayLackImages) {
@@ -81,7 +81,7 @@ func (f *fitter) nameAlternatives(ctx context.Context, o *Outcome) {
 // findAlternatives tries the suspects, and the limits and images that the loads suggest. Of the values of
 // max_num_seqs, it keeps the closest. A slower host for images comes first, because that time is only assumed, whereas
 // the others contradict the description.
-func (c *Check) findAlternatives(ctx context.Context, suspects []neighbour) {
+func (c *Check) findAlternatives(ctx context.Context, suspects []similarConfig) {
 	limits := c.fitting(ctx, c.batchLimits())
 	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...), c.fitting(ctx, suspects)...)
 	c.Alternatives = append(c.Alternatives, c.unstatedImages(ctx)...)
@@ -93,7 +93,7 @@ func byMisfit(a, b Alternative) int { return cmp.Compare(a.misfit, b.misfit) }
 
 // batchLimits returns the values of max_num_seqs to try. A limit that makes requests queue lies a little above the
 // number that were decoded at once. People choose round numbers, and no measurement tells 32 from 33.
-func (c *Check) batchLimits() (all []neighbour) {
+func (c *Check) batchLimits() (all []similarConfig) {
 	pool := &c.servers.plan.Pools[0]
 	decoding := c.Focus().Decoding() / float64(pool.Instances*max(1, pool.Engine.DPSize))
 	wasHigher := decoding > float64(pool.Engine.MaxNumSeqs)
@@ -103,14 +103,14 @@ func (c *Check) batchLimits() (all []neighbour) {
 	for _, n := range []int{1, 2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24, 32, 40, 48, 64, 80, 96, 128, 192, 256, 384, 512, 1024} {
 		ruledOut := float64(n) < 0.8*decoding || float64(n) > 2*decoding
 		if !ruledOut && n != pool.Engine.MaxNumSeqs {
-			all = append(all, neighbour{name: fmt.Sprint("max_num_seqs ", n), key: tunable.Sequences, value: n})
+			all = append(all, similarConfig{name: fmt.Sprint("max_num_seqs ", n), key: tunable.Sequences, value: n})
 		}
 	}
 	return all
 }
 
 // fitting returns the suspects that fit every load, the closest first.
-func (c *Check) fitting(ctx context.Context, suspects []neighbour) (all []Alternative) {
+func (c *Check) fitting(ctx context.Context, suspects []similarConfig) (all []Alternative) {
 	for _, n := range suspects {
 		other, err := c.servers.with(n.assignment())
 		if err != nil { // the model does not fit it

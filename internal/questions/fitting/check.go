@@ -29,7 +29,7 @@ type Check struct {
 	Alternatives []Alternative    `json:"alternatives"`
 	Findings     metrics.Findings `json:"findings"`
 
-	servers *servers
+	servers *measuredFleet
 }
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
@@ -42,7 +42,7 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 }
 
 // check holds loads against the servers. found are the findings of their files.
-func (s *servers) check(ctx context.Context, loads []*measurement.Load, found metrics.Findings) (*Check, error) {
+func (s *measuredFleet) check(ctx context.Context, loads []*measurement.Load, found metrics.Findings) (*Check, error) {
 	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: found, servers: s}
 	c.Server = s.plan.Pools[0].DescribeServer()
 	for _, l := range loads {
@@ -91,20 +91,20 @@ var (
 )
 
 // passRange returns the factors on the predicted passes that real servers have under a load.
-func (s *servers) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
+func (s *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
 	return run.RangeOf(s.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
 }
 
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
 // the other ranges also cover simulations whose passes are at either end of that range, in each draw of arrivals.
-func (s *servers) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
+func (s *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
 	passes, ranged := s.passRange(l)
 	first, _ := run.RangeOf(s.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
 	if !ranged {
 		return nil, errNoRange
 	}
-	var fast, usual, slow simulated
-	for i, into := range []*simulated{&fast, &usual, &slow} {
+	var fast, usual, slow simulatedLoad
+	for i, into := range []*simulatedLoad{&fast, &usual, &slow} {
 		factor, tried := []float64{passes.Low, 1, passes.High}[i], s
 		if l.HasImages() { // the host may be as far off as the passes
 			tried = s.withImageMs(factor * s.imageMs())
@@ -169,9 +169,9 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		l = c.Alternatives[0].Speed.Load
 	}
 	like := &Likeness{Trace: l.Parts[0].Trace}
-	f := &fitter{servers: c.servers, loads: []*measurement.Load{l}}
+	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{l}}
 	if withImages || focus.otherBatch() && len(c.Alternatives) > 0 {
-		f.servers = c.Alternatives[0].servers
+		f.measuredFleet = c.Alternatives[0].servers
 		like.With = c.Alternatives[0].Name
 	}
 	if err := f.match(ctx, !focus.Queued); err != nil {
@@ -186,7 +186,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		set = append(set, keys.Assign("the measurement", key, string(text)))
 	}
 	assign("arrival", l.Parts[0].Arrival)
-	assign("latency.speedup", cmp.Or(f.plan.Pools[0].Latency.Speedup, 1)/f.at.factor)
+	assign("latency.speedup", cmp.Or(f.plan.Pools[0].Latency.Speedup, 1)/f.params.factor)
 	if size := f.base.Written().Trace.ImageSize; size != "" {
 		assign("trace.image_size", size)
 	}
@@ -217,7 +217,7 @@ func (f *fitter) match(ctx context.Context, prefillToo bool) (err error) {
 	if !prefillToo || !prefillDiffers {
 		return nil
 	}
-	f.servers, err = f.with(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
+	f.measuredFleet, err = f.with(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func TestBatchLimitsLieALittleAboveWhatWasDecoded(t *testing.T) {
 func TestAVerdictIsLimitedByWhatItsLoadShows(t *testing.T) {
 	caching := serversOf(t)
 	for i, c := range []struct {
-		servers *servers
+		servers *measuredFleet
 		load    measurement.Load
 		ttft    Position
 		want    string

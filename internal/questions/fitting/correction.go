@@ -28,7 +28,7 @@ type Outcome struct {
 
 // Solve fits the correction. An error other than that of ctx means that the description is wrong.
 func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
-	f := &fitter{servers: c.servers, loads: c.loads}
+	f := &fitter{measuredFleet: c.servers, loads: c.loads}
 	before, err := f.simulate(ctx, onlyFactor(1))
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	}
 	o := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
 	f.inRange = f.isInRange(before)
-	o.Findings, o.Refusal = f.judge(ctx)
+	o.Findings, o.Refusal = f.validateFit(ctx)
 	f.nameAlternatives(ctx, o)
 	o.Findings.Join(c.Findings...)
 	o.Card = f.card(before)
@@ -102,36 +102,36 @@ const (
 
 // fitter is a running fit.
 type fitter struct {
-	*servers
+	*measuredFleet
 	loads []*measurement.Load
 
-	at      parameters
-	current []simulated // each load, simulated with those parameters
+	params  parameters
+	current []simulatedLoad // each load, simulated with those parameters
 	// withTTFT says for each load whether its TTFT counts.
 	withTTFT  []bool
 	ambiguous []int // the summaries that do not determine the time per request
-	found     *fit.Found
+	solution  *fit.Found
 	names     []string // names of the parameters in found
 	runs      int
 	inRange   bool // see [fitter.isInRange]
 }
 
 // simulate runs all loads.
-func (f *fitter) simulate(ctx context.Context, k parameters) ([]simulated, error) {
+func (f *fitter) simulate(ctx context.Context, k parameters) ([]simulatedLoad, error) {
 	f.runs++
 	return f.run(ctx, f.loads, k)
 }
 
 func (f *fitter) moveTo(ctx context.Context, k parameters) (err error) {
-	f.at = k
+	f.params = k
 	f.current, err = f.simulate(ctx, k)
 	return err
 }
 
 // solve estimates each parameter from the metric that depends most on it, and then refines both together.
 // The terms come last, and leave the factor as it is.
-func (f *fitter) solve(ctx context.Context, before []simulated) error {
-	f.at, f.current = onlyFactor(1), before
+func (f *fitter) solve(ctx context.Context, before []simulatedLoad) error {
+	f.params, f.current = onlyFactor(1), before
 	f.withTTFT = make([]bool, len(f.loads))
 	if err := f.searchFactor(ctx, closeEnough); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (f *fitter) solve(ctx context.Context, before []simulated) error {
 	if err := f.fitImageTime(ctx); err != nil {
 		return err
 	}
-	if f.at.factor < minFactor/2 || f.at.factor > 2*maxFactor { // The fit will be refused whatever refine finds.
+	if f.params.factor < minFactor/2 || f.params.factor > 2*maxFactor { // The fit will be refused whatever refine finds.
 		return nil
 	}
 	if err := f.estimateTokenTime(ctx); err != nil {
@@ -205,7 +205,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	type probe struct{ factor, ratio float64 }
 	var fast, slow probe
 	for range searchRounds {
-		here := probe{f.at.factor, f.meanRatio()}
+		here := probe{f.params.factor, f.meanRatio()}
 		if !(here.ratio > 0) || math.IsInf(here.ratio, 0) {
 			return errNoSimulatedTime
 		}
@@ -225,7 +225,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 		if next == here.factor {
 			break
 		}
-		if err := f.moveTo(ctx, f.at.withFactor(next)); err != nil {
+		if err := f.moveTo(ctx, f.params.withFactor(next)); err != nil {
 			return err
 		}
 	}
@@ -268,7 +268,7 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err e
 		for _, i := range informative {
 			estimateMs += f.residualMs(i) / float64(len(informative))
 		}
-		if err := f.moveTo(ctx, f.at.withFront(min(max(estimateMs, 0), mostMs), f.at.tokenUs)); err != nil {
+		if err := f.moveTo(ctx, f.params.withFront(min(max(estimateMs, 0), mostMs), f.params.tokenUs)); err != nil {
 			return 0, err
 		}
 	}
@@ -280,8 +280,8 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err e
 	switch {
 	case slices.ContainsFunc(informative, func(i int) bool { return f.withTTFT[i] }):
 		return mostMs, nil
-	case !math.IsNaN(f.at.requestMs):
-		return 0, f.moveTo(ctx, onlyFactor(f.at.factor))
+	case !math.IsNaN(f.params.requestMs):
+		return 0, f.moveTo(ctx, onlyFactor(f.params.factor))
 	}
 	return 0, nil
 }
@@ -296,7 +296,7 @@ func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	if err != nil || l.Times != nil {
 		return false, err
 	}
-	all, err := f.run(ctx, append(others, l), f.at.withFront(max(0, f.residualMs(i)), f.at.tokenUs))
+	all, err := f.run(ctx, append(others, l), f.params.withFront(max(0, f.residualMs(i)), f.params.tokenUs))
 	var inEngineMs []float64
 	for _, s := range append(all, *now) {
 		inEngineMs = append(inEngineMs, s.medians.TTFTMs-s.frontMs)
@@ -362,7 +362,7 @@ func (f *fitter) observe(i int, list []measurement.Times) fit.Medians {
 // per request at most mostMs. If mostMs is 0, only the factor is fitted.
 func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	const reach = 1.5
-	rough := f.at
+	rough := f.params
 	loop := fit.Loop{TTFTWeight: ttftWeight, Knobs: []fit.Knob{
 		{Name: "passes", Prior: rough.factor, Low: rough.factor / reach, High: rough.factor * reach},
 	}}
@@ -383,7 +383,7 @@ func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 		loop.Measured = append(loop.Measured, f.observe(i, list))
 	}
 	loop.Simulate = func(values []float64) (medians []fit.Medians, err error) {
-		if k := parametersAt(values); k.factor != f.at.factor || cmp.Compare(k.requestMs, f.at.requestMs) != 0 {
+		if k := parametersAt(values); k.factor != f.params.factor || cmp.Compare(k.requestMs, f.params.requestMs) != 0 {
 			err = f.moveTo(ctx, k)
 		}
 		for i := range f.current {
@@ -395,7 +395,7 @@ func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	if err != nil {
 		return err
 	}
-	f.found = found
+	f.solution = found
 	for _, k := range loop.Knobs {
 		f.names = append(f.names, k.Name)
 	}

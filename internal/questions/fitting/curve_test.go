@@ -61,14 +61,14 @@ func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
 		{measurement.Load{Rebuilt: true}, 800, true}, {measurement.Load{Rebuilt: true}, 500, false},
 		{measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}}, 800, false},
 	} {
-		f := &fitter{loads: []*measurement.Load{&c.load}, current: []simulated{{medians: times(1000, 1), queueMs: c.queueMs}}}
+		f := &fitter{loads: []*measurement.Load{&c.load}, current: []simulatedLoad{{medians: times(1000, 1), queueMs: c.queueMs}}}
 		want.Same(t, i, f.inOpenQueue(0), c.want)
 	}
 }
 
 func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
 	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, {Pace: measurement.Pace{Rate: 1}}}}
-	all := []simulated{{medians: times(100, 10)}, {medians: times(124, 10.2)}, {medians: times(126, 10)}, {medians: times(100, 10.4)}, {medians: times(100, 10)}}
+	all := []simulatedLoad{{medians: times(100, 10)}, {medians: times(124, 10.2)}, {medians: times(126, 10)}, {medians: times(100, 10.4)}, {medians: times(100, 10)}}
 	for i := range all {
 		want.Same(t, i, f.sameLoad(all, 0, i), i < 2)
 	}
@@ -95,12 +95,12 @@ func TestShortAndLongPromptsTellTheirTermFromTheTimePerRequest(t *testing.T) {
 
 // Without measurements, the terms differ least from their mean and the time from the described one.
 func TestAStepLeadsToTheMinimumOfThePriors(t *testing.T) {
-	c := &curveFit{fitter: &fitter{servers: serversOf(t)}, start: onlyFactor(1), requestMs: 10, lowest: point{-2, -2, -2, -1}, highest: point{2, 2, 2, 1}}
+	c := &curveFit{fitter: &fitter{measuredFleet: serversOf(t)}, start: onlyFactor(1), requestMs: 10, lowest: point{-2, -2, -2, -1}, highest: point{2, 2, 2, 1}}
 	from, err := c.estimate(t.Context(), point{0.7, 0, -0.7, 3})
 	want.NoError(t, err)
 	want.Same(t, "within the bounds", from.at, point{0.7, 0, -0.7, 1})
-	want.Near(t, "time per request", c.at.requestMs, 10+30)
-	want.Near(t, "tokenizing", c.at.tokenUs, 1000*c.front().TokenMs)
+	want.Near(t, "time per request", c.params.requestMs, 10+30)
+	want.Near(t, "tokenizing", c.params.tokenUs, 1000*c.front().TokenMs)
 	want.Near(t, "loss", from.loss(1), 2*2+2*2+5*math.Log(1.25))
 	step, err := c.step(t.Context(), from, 1)
 	want.NoError(t, err)

@@ -20,7 +20,7 @@ import (
 const describeDrafts = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
 
 // speculation returns the speculative decoding of the servers, or nil.
-func (s *servers) speculation() *engine.Speculative {
+func (s *measuredFleet) speculation() *engine.Speculative {
 	for i := range s.plan.Pools {
 		if p := &s.plan.Pools[i]; p.Role != metrics.PrefillPool && p.Engine.Speculative != nil {
 			return p.Engine.Speculative
@@ -30,7 +30,7 @@ func (s *servers) speculation() *engine.Speculative {
 }
 
 // streamInterval returns the largest stream interval in the servers' commands, or 0.
-func (s *servers) streamInterval() (tokens int) {
+func (s *measuredFleet) streamInterval() (tokens int) {
 	if written := s.base.Fleet(); written != nil {
 		for _, pool := range written.Pools {
 			stated, _ := strconv.Atoi(pool.Command().Value("stream-interval")) // 0 without the flag
@@ -42,7 +42,7 @@ func (s *servers) streamInterval() (tokens int) {
 
 // checkDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
 // drafts for the measured acceptance.
-func (s *servers) checkDrafts(l *measurement.Load) error {
+func (s *measuredFleet) checkDrafts(l *measurement.Load) error {
 	described := s.speculation()
 	switch {
 	case described == nil && l.Drafts.Used:
@@ -58,7 +58,7 @@ func (s *servers) checkDrafts(l *measurement.Load) error {
 }
 
 // judgeDrafts adds a finding where the factor may hold the effect of drafts.
-func (s *servers) judgeDrafts(l *measurement.Load, found *metrics.Findings) {
+func (s *measuredFleet) judgeDrafts(l *measurement.Load, found *metrics.Findings) {
 	described := s.speculation()
 	switch {
 	case described == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens:

@@ -63,11 +63,11 @@ func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 
 
 const checkDescription = "Check the GPU, the layout and the number of instances"
 
-// judge returns the findings of a finished fit, and an error if it must not be used. That is so for a factor outside
+// validateFit returns the findings of a finished fit, and an error if it must not be used. That is so for a factor outside
 // its limits, and for a primary metric that stays 15 % off. The factor is relative to
 // latency.speedup, so a user who is sure of the description can state the value that the refusal suggests.
-func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
-	factor, requests := f.at.factor, 0
+func (f *fitter) validateFit(ctx context.Context) (found metrics.Findings, refusal error) {
+	factor, requests := f.params.factor, 0
 	for i, l := range f.loads {
 		if l.Doubt.Text != "" && !l.Doubt.Coarse && isRefusedFactor(factor) {
 			return nil, l.Doubt.Message().At(l.Name)
@@ -97,7 +97,7 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		return found, f.refuseFactor(factor, "at least "+Factor(factor), check, hitsExplain)
 	}
 	if l, off := f.worstLoad(); off > maxMedianError {
-		if f.at.terms != terms.None {
+		if f.params.terms != terms.None {
 			return found, refuseMisfit(l, "curve", off)
 		}
 		return found, &FactorError{factor, refuseMisfit(l, "factor, "+Factor(factor), off)}
@@ -108,7 +108,7 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		text := human.Join(" ", "Few servers are this far off.", checkDescription+f.neighbours(ctx)+".", link, remedy.Text)
 		doubt.Join(metrics.Finding{Code: "description_in_doubt", Text: text, Advice: remedy})
 		found = append(doubt, found...)
-	} else if t := f.at.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return beyond(term, rareFactor) }) {
+	} else if t := f.params.terms.Times(factor); !hitsExplain && slices.ContainsFunc(t[:], func(term float64) bool { return beyond(term, rareFactor) }) {
 		found.Add("description_in_doubt", "The correction exceeds a factor of 2 in prefill or decode alone. %s, and that all files are from the same servers.", checkDescription)
 	}
 	return found, nil
@@ -116,12 +116,12 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 
 // isInRange reports whether each load is within the range of real servers, by which [CheckSpeed] calls it normal.
 // For some kinds of server, that range reaches beyond doubtedFactor. before holds the simulations without a correction.
-func (f *fitter) isInRange(before []simulated) bool {
+func (f *fitter) isInRange(before []simulatedLoad) bool {
 	for i, l := range f.loads {
 		passes, ranged := f.passRange(l)
 		has := func(factor float64) bool { return passes.Low <= factor && factor <= passes.High }
 		ratio := primaryMetric(l).of(l.Medians) / primaryMetric(l).of(before[i].medians)
-		if !ranged || !has(ratio) && !has(f.at.factor) {
+		if !ranged || !has(ratio) && !has(f.params.factor) {
 			return false
 		}
 	}
@@ -148,7 +148,7 @@ func refuseMisfit(l *measurement.Load, best string, off float64) error {
 }
 
 // refuseFactor words the refusal of a factor, which is shown as size. check says what to check in the description.
-func (s *servers) refuseFactor(factor float64, size, check string, hitsExplain bool) error {
+func (s *measuredFleet) refuseFactor(factor float64, size, check string, hitsExplain bool) error {
 	const statement = "your forward passes take %s times as long as predicted, so %s"
 	refusal := usererr.New(statement, size, wrongDescription)
 	if hitsExplain {
@@ -196,13 +196,13 @@ func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 // from four real servers, where the factor times the ratio of the TTFTs is at least 0.82 wherever the TTFT is explained.
 func (f *fitter) promptsTooFast(i int) bool {
 	const short, withFactor, leastRequestMs = 0.9, 0.8, 1
-	factor, ratio := f.at.factor, f.ratio(i, ttft)
+	factor, ratio := f.params.factor, f.ratio(i, ttft)
 	if factor >= short && slices.Contains(f.ambiguous, i) { // a shorter wait explains the TTFT as well
 		return false
 	}
 	bothLow := factor < 1 && ratio < short && factor*ratio < withFactor && !f.isShortByChance(i)
-	nothingLeft := factor < short && f.at.requestMs < leastRequestMs && f.at.tokenUs == 0 // for HTTP and tokenizing
-	t := f.at.terms.Times(factor)
+	nothingLeft := factor < short && f.params.requestMs < leastRequestMs && f.params.tokenUs == 0 // for HTTP and tokenizing
+	t := f.params.terms.Times(factor)
 	lowTerm := t[terms.Prompts] < min(1, t[terms.Base])/doubtedFactor
 	return bothLow || nothingLeft || lowTerm || 1/ratio-1 > maxTTFTError || f.current[i].promptRatio(f.loads[i]) < 1/promptsApart
 }
@@ -217,7 +217,7 @@ func fallsIntoStep(l *measurement.Load) bool { return l.Rebuilt && l.Pace.Concur
 func (f *fitter) isShortByChance(i int) bool {
 	l := f.loads[i]
 	shortMs := f.current[i].medians.TTFTMs - l.Medians.TTFTMs
-	return fallsIntoStep(l) && shortMs < stepChance*l.Medians.TTFTMs && shortMs < f.at.requestMs
+	return fallsIntoStep(l) && shortMs < stepChance*l.Medians.TTFTMs && shortMs < f.params.requestMs
 }
 
 // judgeLoad adds a finding if a load has only TTFTs, if more than a tenth of its rows are duplicates, if its speed
@@ -240,7 +240,7 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	if changes && !l.Findings.Has("rows_left_out") { // Rows that are missing explain the change better.
 		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need correction factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
 			"If it was steady, check the number of instances, and that the timestamps are starts.",
-			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
+			l.Name, Factor(fastest*f.params.factor), Factor(slowest*f.params.factor), Factor(ratios[0]*f.params.factor))
 	}
 	if primaryMetric(l).name != tpot.name {
 		return
@@ -263,7 +263,7 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 }
 
 // compareServer adds a finding for each key in which a result contradicts the description.
-func (s *servers) compareServer(l *measurement.Load, found *metrics.Findings) {
+func (s *measuredFleet) compareServer(l *measurement.Load, found *metrics.Findings) {
 	differences, err := s.point.Differences(&l.Server)
 	if err != nil {
 		found.Add("description_in_doubt", "The configuration could not be checked against %s", usererr.Of(err).OneLine())
@@ -274,7 +274,7 @@ func (s *servers) compareServer(l *measurement.Load, found *metrics.Findings) {
 			Reported: fmt.Sprint(l.Drafts.Tokens), Described: fmt.Sprint(drafts.NumTokens),
 		})
 	}
-	Doubt(l.Name, differences, found)
+	WarnOfDifferences(l.Name, differences, found)
 
 	if l.Server.HasUnreadCommand && s.base.Fleet() == nil {
 		found.Add("description_in_doubt", "The server command in %s is not read, so the effect of its flags may be mistaken for the server's speed: %s.",
@@ -282,8 +282,8 @@ func (s *servers) compareServer(l *measurement.Load, found *metrics.Findings) {
 	}
 }
 
-// Doubt adds a finding for each difference between a measurement and its description.
-func Doubt(name string, differences []serverinfo.Difference, found *metrics.Findings) {
+// WarnOfDifferences adds a finding for each difference between a measurement and its description.
+func WarnOfDifferences(name string, differences []serverinfo.Difference, found *metrics.Findings) {
 	for _, d := range differences {
 		if d.Key == "cluster.topology" {
 			found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the configuration has none: describe both pools with --config or --server-command.", name)
@@ -293,23 +293,23 @@ func Doubt(name string, differences []serverinfo.Difference, found *metrics.Find
 	}
 }
 
-// neighbour is a description that is easily mistaken for the given one.
-type neighbour struct {
+// similarConfig is a description that is easily mistaken for the given one.
+type similarConfig struct {
 	name   string
 	key    string
 	value  any
 	factor float64
 }
 
-func (n *neighbour) assignment() keys.Assignment {
+func (n *similarConfig) assignment() keys.Assignment {
 	return keys.Assign("the fit", n.key, fmt.Sprint(n.value))
 }
 
 // nearby lists half and twice the tensor parallelism, the other of bf16 and fp8, and the cards whose
 // names start alike.
-func (s *servers) nearby() (all []neighbour) {
+func (s *measuredFleet) nearby() (all []similarConfig) {
 	add := func(name, key string, value any) {
-		all = append(all, neighbour{name: name, key: key, value: value})
+		all = append(all, similarConfig{name: name, key: key, value: value})
 	}
 	pool := &s.plan.Pools[0]
 	series := func(gpu string) string {
@@ -342,15 +342,15 @@ func (s *servers) nearby() (all []neighbour) {
 // neighbours fits each suspect, and names the nearer ones.
 func (f *fitter) neighbours(ctx context.Context) string {
 	const tolerance = 0.03
-	return namedFactors(f.nearer(f.loads, f.at.factor, func(other *servers) (float64, bool) {
-		trial := &fitter{servers: other, loads: f.loads}
-		fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.at.requestMs, f.at.tokenUs)) == nil && trial.searchFactor(ctx, tolerance) == nil
-		return trial.at.factor, fits
+	return namedFactors(f.nearer(f.loads, f.params.factor, func(other *measuredFleet) (float64, bool) {
+		trial := &fitter{measuredFleet: other, loads: f.loads}
+		fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.params.requestMs, f.params.tokenUs)) == nil && trial.searchFactor(ctx, tolerance) == nil
+		return trial.params.factor, fits
 	}))
 }
 
 // nearer returns the suspects that need a correction at least 1.1 times smaller, the best first.
-func (s *servers) nearer(loads []*measurement.Load, factor float64, factorOf func(*servers) (float64, bool)) (better []neighbour) {
+func (s *measuredFleet) nearer(loads []*measurement.Load, factor float64, factorOf func(*measuredFleet) (float64, bool)) (better []similarConfig) {
 	const gain = 1.1
 	for _, n := range s.suspects(loads) {
 		other, err := s.with(n.assignment())
@@ -362,12 +362,12 @@ func (s *servers) nearer(loads []*measurement.Load, factor float64, factorOf fun
 			better = append(better, n)
 		}
 	}
-	slices.SortStableFunc(better, func(a, b neighbour) int { return cmp.Compare(distance(a.factor), distance(b.factor)) })
+	slices.SortStableFunc(better, func(a, b similarConfig) int { return cmp.Compare(distance(a.factor), distance(b.factor)) })
 	return better
 }
 
 // namedFactors ends a sentence, as in ": TP 2 would need a factor of 1.05".
-func namedFactors(better []neighbour) string {
+func namedFactors(better []similarConfig) string {
 	if better == nil {
 		return ""
 	}

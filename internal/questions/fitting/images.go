@@ -17,7 +17,7 @@ import (
 
 // statedImages returns the images that the user gives each request of a summary. With an input, the keys describe
 // other traffic.
-func (s *servers) statedImages(t *config.Trace) measurement.Images {
+func (s *measuredFleet) statedImages(t *config.Trace) measurement.Images {
 	if t.Input != nil {
 		return measurement.Images{}
 	}
@@ -72,13 +72,13 @@ func imageWaitMs(r *metrics.Row) float64 {
 }
 
 // imageMs returns the described host time for a megapixel.
-func (s *servers) imageMs() float64 {
+func (s *measuredFleet) imageMs() float64 {
 	ms, _ := s.plan.Pools[0].ImageMs()
 	return ms
 }
 
 // withImageMs returns the servers with another host time for a megapixel.
-func (s *servers) withImageMs(ms float64) *servers {
+func (s *measuredFleet) withImageMs(ms float64) *measuredFleet {
 	changed := *s
 	changed.plan = new(*s.plan)
 	changed.plan.Pools = slices.Clone(s.plan.Pools)
@@ -104,10 +104,10 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 		return nil
 	}
 	if !slices.ContainsFunc(telling, f.mayRefuteImageTime) {
-		f.servers = f.withImageMs(f.imageMs())
+		f.measuredFleet = f.withImageMs(f.imageMs())
 		return nil
 	}
-	described := f.servers
+	described := f.measuredFleet
 	for _, reach := range []float64{largestFactor, 1.5} {
 		if err := f.searchImageTime(ctx, telling, reach); err != nil {
 			return err
@@ -117,8 +117,8 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 		}
 		unexplained := reach == largestFactor && beyond(f.imageMs()/described.imageMs(), 0.9*reach)
 		if unexplained {
-			f.servers = described
-			return f.moveTo(ctx, f.at)
+			f.measuredFleet = described
+			return f.moveTo(ctx, f.params)
 		}
 		if err := f.searchFactor(ctx, closeEnough); err != nil {
 			return err
@@ -136,17 +136,17 @@ func (f *fitter) mayRefuteImageTime(i int) bool {
 
 // slowerHost returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far more
 // than GPUs of one type do.
-func (c *Check) slowerHost(ctx context.Context) []neighbour {
+func (c *Check) slowerHost(ctx context.Context) []similarConfig {
 	focus := c.Focus()
 	if !focus.Load.HasImages() || !focus.TTFT.is(Above) {
 		return nil
 	}
-	f := &fitter{servers: c.servers, loads: []*measurement.Load{focus.Load}}
+	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{focus.Load}}
 	if f.moveTo(ctx, onlyFactor(1)) != nil || f.fitImageTime(ctx) != nil || f.imageMs() <= c.servers.imageMs() {
 		return nil
 	}
 	ms := math.Round(f.imageMs())
-	return []neighbour{{name: fmt.Sprintf("%.0f ms a megapixel", ms), key: "latency.image_ms", value: ms}}
+	return []similarConfig{{name: fmt.Sprintf("%.0f ms a megapixel", ms), key: "latency.image_ms", value: ms}}
 }
 
 // searchImageTime bisects the host time within a factor of its present value. The wide search ends once the TTFT is
@@ -156,8 +156,8 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64
 	low, high := f.imageMs()/reach, f.imageMs()*reach
 	for high > (1+2*closeEnough)*low {
 		ms := math.Sqrt(low * high)
-		f.servers = f.withImageMs(math.Round(100*ms) / 100)
-		if err := f.moveTo(ctx, f.at); err != nil {
+		f.measuredFleet = f.withImageMs(math.Round(100*ms) / 100)
+		if err := f.moveTo(ctx, f.params); err != nil {
 			return err
 		}
 		residual := 0.0
@@ -200,7 +200,7 @@ func (f *fitter) imageResidualMs(i int) float64 {
 }
 
 // imageFindings says how the images of a simulated load were priced.
-func (s *servers) imageFindings(of *simulated, found *metrics.Findings) {
+func (s *measuredFleet) imageFindings(of *simulatedLoad, found *metrics.Findings) {
 	if !found.Has("images") {
 		of.images.Findings(&s.plan.Pools[0], int64(len(of.times)), of.spanMs, found)
 	}

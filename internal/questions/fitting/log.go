@@ -28,13 +28,13 @@ type Logged struct {
 	Findings metrics.Findings
 
 	log     *enginelog.Log
-	servers *servers
+	servers *measuredFleet
 }
 
-// CompletedByLog is [Completed] for an engine's log. It asks for what a log may lack.
+// CompletedByLog is [MergeServerReport] for an engine's log. It asks for what a log may lack.
 func CompletedByLog(base *config.Base, log *enginelog.Log) (*config.Base, error) {
 	namesModel := base.Fleet() != nil || base.Written().Latency.ModelName != ""
-	base, err := Completed(base, serverinfo.OfLog(log))
+	base, err := MergeServerReport(base, serverinfo.OfLog(log))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 	}
 	l := &Logged{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
 	differences, err := s.point.Differences(serverinfo.OfLog(log))
-	Doubt(log.Name, differences, &l.Findings)
+	WarnOfDifferences(log.Name, differences, &l.Findings)
 	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.hidesSpeed(log) == "" {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
 			log.Name, log.MostRunning, limit, advice.On(tunable.Sequences, "check the GPU, and set engine.max_num_seqs"))
@@ -160,7 +160,7 @@ func (l *Logged) Check() (*Check, error) {
 }
 
 // judge sets a speed beside the range of real servers. It returns nil if none is known.
-func (l *Logged) judge(s *servers, shown *LogSpeed) *Speed {
+func (l *Logged) judge(s *measuredFleet, shown *LogSpeed) *Speed {
 	passes, ranged := run.RangeOf(s.plan, calibration.TPOT, int64(shown.context), false)
 	if !ranged {
 		return nil
@@ -178,8 +178,8 @@ func (l *Logged) isInRange() bool {
 }
 
 // neighbours returns the nearby descriptions that explain the speed better, and that the log does not rule out.
-func (l *Logged) neighbours() []neighbour {
-	return l.servers.nearer(nil, l.Speed.Factor, func(other *servers) (float64, bool) {
+func (l *Logged) neighbours() []similarConfig {
+	return l.servers.nearer(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
 		isLogged := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
 		if err != nil || isLogged {

@@ -38,14 +38,14 @@ var errFewLines error = usererr.New("too few of its logging intervals are usable
 // batch is a sample as the latency model sees it.
 type batch struct {
 	*enginelog.Sample
-	held             float64 // the contexts of its requests together
+	contextTokens    float64 // the contexts of its requests together
 	computed         float64 // prompt tokens per second
 	promptsPerOutput float64 // computed tokens, in the surrounding minute
 	outputAround     float64 // the mean of the rates before and after its moment
 }
 
 // logSpeed compares the samples of a log with the latency model.
-func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
+func (s *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	if log.Samples == 0 {
 		return nil, usererr.New("the log has no throughput lines: %s", log.WhyNoSamples())
 	}
@@ -62,7 +62,7 @@ func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 		if b.Stuck { // it times no pass
 			continue
 		}
-		b.held = cmp.Or(b.Held, b.Usage*cache)
+		b.contextTokens = cmp.Or(b.Held, b.Usage*cache)
 		b.computed = b.Prompt - b.Cached
 		batches = append(batches, b)
 		byEngine[b.Source] = append(byEngine[b.Source], b)
@@ -111,7 +111,7 @@ func (l *Logged) Slowest() (slowest *enginelog.Source) {
 
 // hidesSpeed names the feature under which a pass does not give one token to each running request of a sample, or
 // depends on other engines.
-func (s *servers) hidesSpeed(log *enginelog.Log) string {
+func (s *measuredFleet) hidesSpeed(log *enginelog.Log) string {
 	pool := &s.plan.Pools[0]
 	switch fleet := s.base.Fleet(); {
 	case log.Drafts, s.speculation() != nil, log.Argument("speculative_config", "speculative_algorithm", "speculative_model").Exists():
@@ -160,10 +160,10 @@ func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Out
 // steadySpeed returns the median of the samples that each time one decode pass, or nil for too few.
 func (p *passes) steadySpeed(all []*batch) *LogSpeed {
 	var timesMs, factors, contexts []float64
-	for _, b := range lists.Where(all, func(b *batch) bool { return b.DecodeOnly }) {
+	for _, b := range lists.Filter(all, func(b *batch) bool { return b.DecodeOnly }) {
 		timesMs = append(timesMs, steadyPassMs(b.Sample))
-		factors = append(factors, steadyPassMs(b.Sample)/p.ms(b.Running, b.held, 0, 0))
-		contexts = append(contexts, b.held/b.Running)
+		factors = append(factors, steadyPassMs(b.Sample)/p.ms(b.Running, b.contextTokens, 0, 0))
+		contexts = append(contexts, b.contextTokens/b.Running)
 	}
 	if len(timesMs) < fewestSteady {
 		return nil
@@ -196,13 +196,13 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 //	factor   = Σ expected ÷ Σ logged output
 func (p *passes) meanSpeed(all []*batch) *LogSpeed {
 	const fewest, largestError, usualChunk = 12, 0.1, 2048
-	busy := lists.Where(all, func(b *batch) bool { return b.Running > 0 })
+	busy := lists.Filter(all, func(b *batch) bool { return b.Running > 0 })
 	if len(busy) < fewest {
 		return nil
 	}
 	surround(all)
 	running := sumOf(busy, func(b *batch) float64 { return b.Running })
-	context := sumOf(busy, func(b *batch) float64 { return b.held }) / running
+	context := sumOf(busy, func(b *batch) float64 { return b.contextTokens }) / running
 	computed := context
 	if requests := sumOf(all, func(b *batch) float64 { return b.Requests }); requests > 0 {
 		computed = sumOf(all, func(b *batch) float64 { return b.computed * b.Seconds }) / requests
@@ -211,7 +211,7 @@ func (p *passes) meanSpeed(all []*batch) *LogSpeed {
 	tokenMs := (p.ms(1, 0, chunk, max(0, context-float64(computed/2))) - p.ms(1, 0, 0, 0)) / chunk
 	rates := map[*batch]float64{}
 	for _, b := range busy {
-		rates[b] = 1000 * b.Running / (p.ms(b.Running, b.held, 0, 0) + float64(b.Running*b.promptsPerOutput*tokenMs))
+		rates[b] = 1000 * b.Running / (p.ms(b.Running, b.contextTokens, 0, 0) + float64(b.Running*b.promptsPerOutput*tokenMs))
 	}
 	expected := sumOf(busy, func(b *batch) float64 { return rates[b] })
 	output := sumOf(all, func(b *batch) float64 { return b.Output })
@@ -238,11 +238,11 @@ func surround(all []*batch) {
 		for i, b := range own {
 			end := min(len(own), i+(after+1)*server.Sources)
 			nearby := own[max(0, i-before*server.Sources):end]
-			minute := lists.Where(nearby, func(n *batch) bool { return math.Abs(n.At-b.At) <= (after+0.5)*b.Seconds })
+			minute := lists.Filter(nearby, func(n *batch) bool { return math.Abs(n.At-b.At) <= (after+0.5)*b.Seconds })
 			output := sumOf(minute, func(n *batch) float64 { return n.Output })
 			b.promptsPerOutput = sumOf(minute, func(n *batch) float64 { return n.computed }) / max(output, 0.1)
 			if requests := sumOf(minute, func(n *batch) float64 { return n.Requests }); requests >= fewRequests {
-				b.held = max(b.held, b.Running*sumOf(minute, func(n *batch) float64 { return n.Prompt * n.Seconds })/requests)
+				b.contextTokens = max(b.contextTokens, b.Running*sumOf(minute, func(n *batch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
 			next := slices.IndexFunc(own[i+1:end], func(n *batch) bool { return n.Rank == b.Rank })
 			b.outputAround = (b.Output + own[i+1+next].Output) / 2 // without a next one, it is b itself

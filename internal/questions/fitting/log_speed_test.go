@@ -30,7 +30,7 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 		var all []*batch
 		for i := range 12 * c.engines {
 			s := &enginelog.Sample{Server: server, Rank: i % c.engines, At: float64(i / c.engines * 10), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: c.prompt}
-			all = append(all, &batch{Sample: s, held: 5000, computed: 800})
+			all = append(all, &batch{Sample: s, contextTokens: 5000, computed: 800})
 		}
 		assert.Near(t, c.name, (&passes{model: plainPasses{}}).meanSpeed(all).Factor, 25/c.wantMs)
 	}
@@ -39,7 +39,7 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 func TestSteadyLinesGiveTheirMedian(t *testing.T) {
 	var all []*batch
 	for _, output := range []float64{1, 100, 500, 800} {
-		all = append(all, &batch{Sample: &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1}, held: 6000})
+		all = append(all, &batch{Sample: &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1}, contextTokens: 6000})
 	}
 	p := &passes{model: plainPasses{}}
 	assert.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)

@@ -16,7 +16,7 @@ import (
 // Correction is a fit of one factor on all passes, and of one time per request, to what a user has
 // measured. It has terms only from two loads on, because one load cannot tell them apart.
 type Correction struct {
-	servers *servers
+	servers *measuredFleet
 	loads   []*measurement.Load
 	heldOut []*measurement.Load // they only check the fit
 	// Findings are those of the inputs. They are stored with those of the fit.
@@ -49,7 +49,7 @@ func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun boo
 	}
 	written := base.Written()
 	c := &Correction{}
-	var s *servers
+	var s *measuredFleet
 	reported := false
 	o := measurement.Options{
 		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,

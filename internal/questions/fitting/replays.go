@@ -47,7 +47,7 @@ func (f *fitter) predict(ctx context.Context, loads []*measurement.Load, card *f
 	if err != nil {
 		return nil, err
 	}
-	now, err := f.run(ctx, loads, f.at)
+	now, err := f.run(ctx, loads, f.params)
 	if err != nil {
 		return nil, err
 	}

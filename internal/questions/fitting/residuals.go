@@ -30,7 +30,7 @@ func medianOf(pairs []pair, value func(pair) float64) float64 {
 }
 
 // parts sorts the requests of a load by a key, and divides them evenly.
-func (s *simulated) parts(l *measurement.Load, count int, key func(pair) float64) [][]pair {
+func (s *simulatedLoad) parts(l *measurement.Load, count int, key func(pair) float64) [][]pair {
 	parts := make([][]pair, count)
 	if len(l.Times) < count*fewestInPart {
 		return parts
@@ -44,7 +44,7 @@ func (s *simulated) parts(l *measurement.Load, count int, key func(pair) float64
 
 // periodRatios divides a load into fifths by arrival, and returns the median ratio of the measured to the
 // simulated primary metric in each.
-func (s *simulated) periodRatios(l *measurement.Load) (ratios []float64) {
+func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 	primary := primaryMetric(l)
 	for _, part := range s.parts(l, 5, func(p pair) float64 { return p.arrivalMs }) {
 		ratios = append(ratios, medianOf(part, func(p pair) float64 { return primary.of(p.measured) / primary.of(p.simulated) }))
@@ -56,7 +56,7 @@ func (s *simulated) periodRatios(l *measurement.Load) (ratios []float64) {
 // the prompts takes 300 ms longer than the shortest in the log, and 200 ms longer in the simulation, it is 1.5.
 // The time per request cancels out. It is NaN if the prompts hardly differ, or if queues or cache hits hide their
 // time.
-func (s *simulated) promptRatio(l *measurement.Load) float64 {
+func (s *simulatedLoad) promptRatio(l *measurement.Load) float64 {
 	length := func(p pair) float64 { return float64(p.inputTokens) }
 	thirds := s.parts(l, 3, length)
 	rise := func(ttftMs func(pair) float64) float64 {
@@ -73,7 +73,7 @@ func (s *simulated) promptRatio(l *measurement.Load) float64 {
 
 // scatterMs returns the median absolute deviation of the differences between measured and simulated TTFTs. It is
 // large where requests met other queues than in the simulation, as behind a router.
-func (s *simulated) scatterMs(l *measurement.Load) float64 {
+func (s *simulatedLoad) scatterMs(l *measurement.Load) float64 {
 	if l.Rebuilt {
 		return math.NaN()
 	}

@@ -22,7 +22,7 @@ import (
 
 // The tests of this package's rules give a fitter its simulations by hand.
 
-func serversOf(t *testing.T, set ...string) *servers {
+func serversOf(t *testing.T, set ...string) *measuredFleet {
 	t.Helper()
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: small(set...)})
 	want.NoError(t, err)
@@ -36,9 +36,9 @@ func times(ttftMs, tpotMs float64) measurement.Times {
 }
 
 // exactFit returns a fit of a summary whose TTFT of 100 ms and TPOT of 10 ms are simulated exactly.
-func exactFit(s *servers) *fitter {
+func exactFit(s *measuredFleet) *fitter {
 	l := &measurement.Load{Name: "log", Medians: times(100, 10), Compared: 100, Cached: math.NaN()}
-	return &fitter{servers: s, loads: []*measurement.Load{l}, at: onlyFactor(1), current: []simulated{{medians: l.Medians}}}
+	return &fitter{measuredFleet: s, loads: []*measurement.Load{l}, params: onlyFactor(1), current: []simulatedLoad{{medians: l.Medians}}}
 }
 
 // pairsOf gives a fit 60 requests, of which each has a measured and a simulated time.
@@ -93,8 +93,8 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.Doubt{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
 		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 11.4 }, "", ""},
 		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs, f.at.terms[0] = 12, 1.1 }, "", "with the best curve"},
-		{1.1, func(f *fitter, _ *measurement.Load) { f.at.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs, f.params.terms[0] = 12, 1.1 }, "", "with the best curve"},
+		{1.1, func(f *fitter, _ *measurement.Load) { f.params.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }, "", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 11 }, "11 of the 100 requests", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates, l.Doubt.Coarse = 11, true }, "", ""},
@@ -103,12 +103,12 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
 	} {
 		f := exactFit(s)
-		f.at.factor = c.factor
+		f.params.factor = c.factor
 		f.loads[0].Shares = true
 		if c.change != nil {
 			c.change(f, f.loads[0])
 		}
-		found, refusal := f.judge(t.Context())
+		found, refusal := f.validateFit(t.Context())
 		want.Says(t, i, textOf(found), c.finding)
 		want.Says(t, i, refusal, c.refusal)
 	}
@@ -121,10 +121,10 @@ func TestARefusalCarriesItsFactorUnlessThatIsOnlyABound(t *testing.T) {
 		hasFactor               bool
 	}{{3.05, 10, true}, {1.1, 8, true}, {largestFactor, 10, false}} {
 		f := exactFit(s)
-		f.at.factor = c.factor
+		f.params.factor = c.factor
 		f.current[0].medians.TPOTMs = c.simulatedTPOTMs
 
-		_, err := f.judge(t.Context())
+		_, err := f.validateFit(t.Context())
 		refusal, hasFactor := errors.AsType[*FactorError](err)
 		if err == nil || hasFactor != c.hasFactor || (hasFactor && refusal.Factor != c.factor) {
 			t.Errorf("%+v: got %#v", c, err)
@@ -147,12 +147,12 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		{parameters{factor: 1, terms: terms.Terms{0.7, 1, 0.6}}, 100, false},
 	} {
 		f := exactFit(s)
-		f.at = c.at
+		f.params = c.at
 		f.loads[0].Medians.TTFTMs = c.ttftMs
 		want.Same(t, i, f.promptsTooFast(0), c.want)
 	}
 	for i, c := range []struct {
-		servers *servers
+		servers *measuredFleet
 		change  func(*measurement.Load)
 		want    string
 	}{
@@ -184,12 +184,12 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 		f := exactFit(s)
 		f.loads[0].Medians.TTFTMs = 2000
 		f.loads[0].Figures.OutputRate = 800
-		f.current[0] = simulated{medians: times(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
+		f.current[0] = simulatedLoad{medians: times(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
 		var found metrics.Findings
 		f.judgeLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
 	}
-	want.Same(t, "a wait for a pass", (&simulated{queueMs: 100, medians: times(101, 1)}).queued(), false)
+	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: times(101, 1)}).queued(), false)
 }
 
 func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
@@ -203,7 +203,7 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 		{10.5, 9, 50, "changes within"}, {10.5, 9, 51, ""}, {12.5, 9, 51, "changes within"},
 	} {
 		f := exactFit(s)
-		f.at.factor = 2
+		f.params.factor = 2
 		pairsOf(f, func(i int) pair {
 			return pair{measured: times(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: times(100, 10)}
 		})
@@ -288,7 +288,7 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 	none, guessed := serversOf(t), serversOf(t, withDrafts()...)
 	stated := serversOf(t, withDrafts("engine.speculative.acceptance=[0.9,0.9]")...)
 	for i, c := range []struct {
-		servers                 *servers
+		servers                 *measuredFleet
 		drafts                  measurement.Drafts
 		refusal, finding, rates string
 	}{
@@ -325,7 +325,7 @@ func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
 func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 	s := serversOf(t)
 	summary := exactFit(s)
-	summary.current[0] = simulated{medians: times(70, 10), frontMs: 5}
+	summary.current[0] = simulatedLoad{medians: times(70, 10), frontMs: 5}
 	want.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
 	want.Near(t, "at most its TTFT", summary.longestRequestTime(0), 100)
 	want.Near(t, "of its images", summary.imageResidualMs(0), 30)
@@ -359,15 +359,15 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f := exactFit(serversOf(t, "latency.request_us=7000"))
 	f.loads[0].Cached = 0.25
 	f.loads[0].LeftOut = map[string]int{"a": 1, "b": 2}
-	f.current[0] = simulated{medians: times(110, 11), cached: math.NaN()}
+	f.current[0] = simulatedLoad{medians: times(110, 11), cached: math.NaN()}
 	f.names = []string{"passes"}
-	f.found = &fit.Found{Effects: []float64{0.5}}
+	f.solution = &fit.Found{Effects: []float64{0.5}}
 	r := f.card(f.current).Requests
 	want.Same(t, "the described time", fmt.Sprint(r.RequestUs, r.Knobs[1].Value, r.Knobs[1].Prior, r.Knobs[1].Told, r.Knobs[0].Effect), "7000 0.7 0.7 false 50")
 	want.Same(t, "the load", fmt.Sprint(r.Points[0].CachedMeasured, r.Points[0].CachedPredicted, r.Points[0].LeftOut, r.Points[0].Measured.E2EMs), "25 -1 3 0")
 	want.Same(t, "both are a tenth too long", fmt.Sprintf("%.3v", r.InSample), fmt.Sprintf("%.3v", fit.SumUp([]float64{0.1, 0.1})))
 
-	f.at = f.at.withFront(30, 2)
+	f.params = f.params.withFront(30, 2)
 	f.loads[0].Digest = "one"
 	card := f.card(f.current)
 	r = card.Requests
@@ -475,12 +475,12 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
 	f := exactFit(serversOf(t))
 	passes, _ := f.passRange(f.loads[0])
-	f.at.factor = 1.01 * passes.High
+	f.params.factor = 1.01 * passes.High
 	for ratio, isNormal := range map[float64]bool{0.99 * passes.High: true, 1.01 * passes.High: false, 0.99 * passes.Low: false} {
-		want.Equal(t, ratio, f.isInRange([]simulated{{medians: times(100, 10/ratio)}}), isNormal)
+		want.Equal(t, ratio, f.isInRange([]simulatedLoad{{medians: times(100, 10/ratio)}}), isNormal)
 	}
-	f.at.factor = 1.5
+	f.params.factor = 1.5
 	f.inRange = true
-	found, _ := f.judge(t.Context())
+	found, _ := f.validateFit(t.Context())
 	want.Equal(t, "doubted", found.Has("description_in_doubt"), false)
 }

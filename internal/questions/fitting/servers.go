@@ -23,8 +23,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// servers are the measured servers, as the user describes them.
-type servers struct {
+// measuredFleet are the measured servers, as the user describes them.
+type measuredFleet struct {
 	base  *config.Base
 	point config.Point
 	plan  *run.Plan // with models
@@ -36,9 +36,9 @@ type servers struct {
 	sentIDs bool // the prompts were token ids, which need no tokenizing
 }
 
-// Completed returns a description with what its servers report. A correction applies to the roofline, so that
+// MergeServerReport returns a description with what its servers report. A correction applies to the roofline, so that
 // replaces a fitted model in the description.
-func Completed(base *config.Base, report *serverinfo.Report) (*config.Base, error) {
+func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Base, error) {
 	if base.Written().Latency.Model == "fitted" {
 		base = base.Without("latency.model", "latency.path")
 	}
@@ -49,13 +49,13 @@ func Completed(base *config.Base, report *serverinfo.Report) (*config.Base, erro
 }
 
 // describedBy resolves a description of the servers.
-func describedBy(base *config.Base) (*servers, error) {
+func describedBy(base *config.Base) (*measuredFleet, error) {
 	return describedWith(base, &serverinfo.Report{})
 }
 
 // describedWith is [describedBy] with what the servers report.
-func describedWith(base *config.Base, report *serverinfo.Report) (*servers, error) {
-	base, err := Completed(base, report)
+func describedWith(base *config.Base, report *serverinfo.Report) (*measuredFleet, error) {
+	base, err := MergeServerReport(base, report)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	if err != nil {
 		return nil, err
 	}
-	s := &servers{base: base, point: point, plan: point.Plan(), each: 1}
+	s := &measuredFleet{base: base, point: point, plan: point.Plan(), each: 1}
 	first := &s.plan.Pools[0]
 	for i := range s.plan.Pools {
 		p := &s.plan.Pools[i]
@@ -105,7 +105,7 @@ func StatesInstances(base *config.Base) bool {
 
 // countServers finds out whether the size of a single pool was stated or is a default, and how many
 // instances each server has.
-func (s *servers) countServers() {
+func (s *measuredFleet) countServers() {
 	if written := s.base.Fleet(); written != nil {
 		pool := &written.Pools[0]
 		if t, err := pool.Translate(s.plan.Pools[0].Sharded.Model); err == nil {
@@ -118,7 +118,7 @@ func (s *servers) countServers() {
 }
 
 // with returns the servers with some keys changed.
-func (s *servers) with(set ...keys.Assignment) (*servers, error) {
+func (s *measuredFleet) with(set ...keys.Assignment) (*measuredFleet, error) {
 	base, err := s.base.With(set...)
 	if err != nil {
 		return nil, err
@@ -126,24 +126,24 @@ func (s *servers) with(set ...keys.Assignment) (*servers, error) {
 	return describedBy(base)
 }
 
-func (s *servers) statesRequestTime() bool { return s.plan.Pools[0].Latency.RequestUs != nil }
+func (s *measuredFleet) statesRequestTime() bool { return s.plan.Pools[0].Latency.RequestUs != nil }
 
 // front returns the described time in front of the engine.
-func (s *servers) front() latency.Front {
+func (s *measuredFleet) front() latency.Front {
 	pool := &s.plan.Pools[0]
 	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{Ms: pool.Latency.Front(pool.Model)})
 }
 
 // routesAtRandom reports whether a load is simulated with the experts that random token ids choose. With those of
 // text, a heavy load is 4 to 6 % slower, which a fit would take for a faster server.
-func (s *servers) routesAtRandom(l *measurement.Load) bool {
+func (s *measuredFleet) routesAtRandom(l *measurement.Load) bool {
 	pool := &s.plan.Pools[0]
 	return l.RandomTokens && pool.Sharded.Model.MoE() && pool.Latency.Routing == "" && pool.Latency.Experts == nil
 }
 
 // corrected returns the servers' plan with a correction applied. It drops the limits, the window, the target and
 // the faults, because the measured loads decide what is simulated and compared.
-func (s *servers) corrected(k parameters, randomRouting bool) (_ *run.Plan, err error) {
+func (s *measuredFleet) corrected(k parameters, randomRouting bool) (_ *run.Plan, err error) {
 	plan := *s.plan
 	plan.Limits, plan.Window = workload.Limits{}, metrics.Window{}
 	plan.SLA, plan.Faults = nil, nil
@@ -189,8 +189,8 @@ func modelWith(p *run.Pool, t terms.Terms) (latency.Model, error) {
 	return latency.Scale(m, p.Latency.Speedup, p.Latency.DecodeSpeedup)
 }
 
-// simulated is what a simulation gives for the compared requests of a load.
-type simulated struct {
+// simulatedLoad is what a simulation gives for the compared requests of a load.
+type simulatedLoad struct {
 	times   []measurement.Times
 	pairs   []pair
 	medians measurement.Times
@@ -214,11 +214,11 @@ type pair struct {
 }
 
 // queued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
-func (s *simulated) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
+func (s *simulatedLoad) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
 // run simulates each load with a correction.
-func (s *servers) run(ctx context.Context, loads []*measurement.Load, k parameters) ([]simulated, error) {
-	all := make([]simulated, len(loads))
+func (s *measuredFleet) run(ctx context.Context, loads []*measurement.Load, k parameters) ([]simulatedLoad, error) {
+	all := make([]simulatedLoad, len(loads))
 	for i, l := range loads {
 		plan, err := s.corrected(k, s.routesAtRandom(l))
 		if err != nil {
@@ -234,7 +234,7 @@ func (s *servers) run(ctx context.Context, loads []*measurement.Load, k paramete
 
 // runLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
 // cannot be right, and that is an error.
-func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measurement.Load) (result simulated, err error) {
+func (s *measuredFleet) runLoad(ctx context.Context, plan run.Plan, l *measurement.Load) (result simulatedLoad, err error) {
 	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
 	if l.Instances > 0 {
 		one := plan.Pools[0]

@@ -21,7 +21,7 @@ func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
 		var all []*batch
 		for i := range samples {
 			s := &enginelog.Sample{Server: server, At: float64(10 * i), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: 800}
-			all = append(all, &batch{Sample: s, held: 5000, computed: 800})
+			all = append(all, &batch{Sample: s, contextTokens: 5000, computed: 800})
 		}
 		assert.Equal(t, samples, (&passes{model: plainPasses{}}).meanSpeed(all) != nil, want)
 	}

@@ -94,10 +94,10 @@ type curveFit struct {
 
 // fitTerms fits the terms if there are different loads with a TPOT, and all pools would get them. before holds the
 // uncorrected simulations.
-func (f *fitter) fitTerms(ctx context.Context, before []simulated) error {
+func (f *fitter) fitTerms(ctx context.Context, before []simulatedLoad) error {
 	const reach = 2 // no term goes beyond e² or below its inverse
 	c := &curveFit{
-		fitter: f, start: f.at, requestMs: f.front().Ms,
+		fitter: f, start: f.params, requestMs: f.front().Ms,
 		lowest: point{-reach, -reach, -reach}, highest: point{reach, reach, reach},
 	}
 	longestMs := math.Inf(1)
@@ -115,8 +115,8 @@ func (f *fitter) fitTerms(ctx context.Context, before []simulated) error {
 	if !slices.ContainsFunc(c.byTPOT, differs) || slices.ContainsFunc(f.plan.Pools, f.differsFromFirst) {
 		return nil
 	}
-	if behindGateway := f.at.requestMs > c.requestMs+gatewayMs; behindGateway {
-		c.requestMs = f.at.requestMs
+	if behindGateway := f.params.requestMs > c.requestMs+gatewayMs; behindGateway {
+		c.requestMs = f.params.requestMs
 	}
 	if c.byTTFT != nil && !f.statesRequestTime() {
 		c.lowest[requestAt] = -c.requestMs / requestApartMs
@@ -134,14 +134,14 @@ func (f *fitter) inOpenQueue(i int) bool {
 }
 
 // sameLoad reports whether two loads repeat each other, to judge by their simulations.
-func (f *fitter) sameLoad(all []simulated, i, j int) bool {
+func (f *fitter) sameLoad(all []simulatedLoad, i, j int) bool {
 	const tpotApart, ttftApart = 1.03, 1.25
 	a, b := all[i].medians, all[j].medians
 	return f.loads[i].Pace == f.loads[j].Pace && !beyond(a.TPOTMs/b.TPOTMs, tpotApart) && !beyond(a.TTFTMs/b.TTFTMs, ttftApart)
 }
 
 // differsFromFirst reports whether a pool has another layout or number format than the first, which a card names.
-func (s *servers) differsFromFirst(p run.Pool) bool {
+func (s *measuredFleet) differsFromFirst(p run.Pool) bool {
 	first := &s.plan.Pools[0]
 	a, b := first.Sharded, p.Sharded
 	return a.Layout != b.Layout || a.Weights != b.Weights || a.Cache != b.Cache || first.Server().Draft != p.Server().Draft

@@ -38,9 +38,9 @@ func (f *fitter) estimateTokenTime(ctx context.Context) error {
 	negligibleMs := fit.Median(ttftsMs) / 10 / (fit.Median(tokens) - slices.Min(tokens))
 	switch {
 	case tokenMs > negligibleMs:
-		return f.moveTo(ctx, f.at.withFront(front.Ms, 1000*tokenMs))
+		return f.moveTo(ctx, f.params.withFront(front.Ms, 1000*tokenMs))
 	case front.TokenMs > negligibleMs: // the described tokenizing would look like noise
-		return f.moveTo(ctx, f.at.withFront(front.Ms, 0))
+		return f.moveTo(ctx, f.params.withFront(front.Ms, 0))
 	}
 	return nil
 }

@@ -15,12 +15,12 @@ import (
 // deaths reports the worst crash of any server, and counts the others. A failed attempt to start is named, but is no
 // fault of the start after it. No error is quoted, since it may hold a prompt.
 func (h *Health) deaths(log *enginelog.Log) string {
-	all := lists.Where(log.Deaths, func(d enginelog.Death) bool { return d.Served || log.Ready }) // see explainStart
+	all := lists.Filter(log.Deaths, func(d enginelog.Death) bool { return d.Served || log.Ready }) // see explainStart
 	if len(all) == 0 {
 		return ""
 	}
-	faults := lists.Where(all, func(d enginelog.Death) bool { return d.Served || !d.Restarted })
-	ofMemory := lists.Where(faults, func(d enginelog.Death) bool { return d.Memory.Lacking })
+	faults := lists.Filter(all, func(d enginelog.Death) bool { return d.Served || !d.Restarted })
+	ofMemory := lists.Filter(faults, func(d enginelog.Death) bool { return d.Memory.Lacking })
 	if len(faults) > 0 {
 		h.Normal = new(false)
 	}
@@ -118,7 +118,7 @@ func (h *Health) stalls(log *enginelog.Log) string {
 			rates[s.Source] = append(rates[s.Source], s.Output/s.Running)
 		}
 	}
-	stalled := lists.Where(log.Engines, func(e *enginelog.Source) bool { return float64(len(rates[e])) > leastShare*float64(e.Busy) })
+	stalled := lists.Filter(log.Engines, func(e *enginelog.Source) bool { return float64(len(rates[e])) > leastShare*float64(e.Busy) })
 	if len(stalled) == 0 {
 		return ""
 	}

@@ -76,7 +76,7 @@ func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *eng
 // aroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick too.
 func aroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
 	const mostRequests = 2500 // on each side
-	all := lists.Where(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
+	all := lists.Filter(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
 	peak := 0
 	for i, s := range all {
 		if s.Waiting > all[peak].Waiting {

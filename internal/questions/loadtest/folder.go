@@ -27,7 +27,7 @@ type Folder struct {
 	old    string    // the folder to replace; "" if there is none
 	oldAt  time.Time // when its last load was written
 	record record
-	loads  []*stored // those that a resumed sweep found
+	loads  []*loadDir // those that a resumed sweep found
 
 	first     *rundir.Info // the run of a load with which the servers of the others must agree
 	firstDir  string
@@ -60,7 +60,7 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 }
 
 // goBeside moves the sweep to another folder if there is a result to protect.
-func (f *Folder) goBeside(loads []*stored) error {
+func (f *Folder) goBeside(loads []*loadDir) error {
 	if loads == nil && !exists(filepath.Join(f.dir, study.ResultsFile)) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (f *Folder) goBeside(loads []*stored) error {
 }
 
 // resume takes over the loads of an earlier sweep, unless one of them measured something else.
-func (f *Folder) resume(loads []*stored) error {
+func (f *Folder) resume(loads []*loadDir) error {
 	if other := later(f.dir); other != "" {
 		return usererr.New("%s holds a later sweep than %s", other, f.dir).
 			Remedy("Continue that one with --out %s, or remove it.", other)
@@ -111,7 +111,7 @@ func (f *Folder) resume(loads []*stored) error {
 }
 
 // match compares the work with that of a load.
-func (f *Folder) match(s *stored, earlier *record) error {
+func (f *Folder) match(s *loadDir, earlier *record) error {
 	w := f.record.Work
 	switch {
 	case s.axis != w.Axis:
@@ -168,8 +168,8 @@ func (f *Folder) Findings() (found metrics.Findings) {
 	return found
 }
 
-func (f *Folder) find(load string) *stored {
-	if i := slices.IndexFunc(f.loads, func(s *stored) bool { return s.load == sweep.ParseLoad(load) }); i >= 0 {
+func (f *Folder) find(load string) *loadDir {
+	if i := slices.IndexFunc(f.loads, func(s *loadDir) bool { return s.load == sweep.ParseLoad(load) }); i >= 0 {
 		return f.loads[i]
 	}
 	return nil

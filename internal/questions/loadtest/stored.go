@@ -26,20 +26,20 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// stored is the folder of one load, such as rate-8.
-type stored struct {
+// loadDir is the folder of one load, such as rate-8.
+type loadDir struct {
 	dir, axis string
 	load      float64
 	run       *rundir.Run // nil until it is opened, and if the replay was killed
 }
 
 // loadsIn lists the loads in a folder that have a result or a journal.
-func loadsIn(dir string) (loads []*stored) {
+func loadsIn(dir string) (loads []*loadDir) {
 	entries, _ := os.ReadDir(dir) // a missing folder has none
 	for _, e := range entries {
 		flag, label, _ := strings.Cut(e.Name(), "-")
 		load, err := strconv.ParseFloat(label, 64)
-		s := &stored{dir: filepath.Join(dir, e.Name()), axis: "arrival." + flag, load: load}
+		s := &loadDir{dir: filepath.Join(dir, e.Name()), axis: "arrival." + flag, load: load}
 		if err == nil && sweep.IsLoad(s.axis) && !rundir.Written(s.dir).IsZero() {
 			loads = append(loads, s)
 		}
@@ -48,7 +48,7 @@ func loadsIn(dir string) (loads []*stored) {
 }
 
 // open reads the run of a load, if it has one.
-func (s *stored) open() (err error) {
+func (s *loadDir) open() (err error) {
 	if !exists(filepath.Join(s.dir, rundir.InfoFile)) {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (s *stored) open() (err error) {
 }
 
 // complete reports whether the load ran to its end, on servers that stayed and with a client that kept up.
-func (s *stored) complete() bool {
+func (s *loadDir) complete() bool {
 	if s.run == nil || s.run.Info.Interrupted {
 		return false
 	}
@@ -69,7 +69,7 @@ func (s *stored) complete() bool {
 }
 
 // removable refuses a load that is being measured, or whose folder holds files of the user.
-func (s *stored) removable() error {
+func (s *loadDir) removable() error {
 	if linelog.InUse(filepath.Join(s.dir, rundir.JournalFile)) {
 		return usererr.New("%s is being written by a running replay", s.dir).Remedy("Wait until it ends, or choose another --out.")
 	}
@@ -170,7 +170,7 @@ func (r *record) write(dir string) error {
 // RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.
 func RunsIn(dir string) (runs []string) {
 	loads := loadsIn(dir)
-	slices.SortFunc(loads, func(a, b *stored) int { return cmp.Compare(a.load, b.load) })
+	slices.SortFunc(loads, func(a, b *loadDir) int { return cmp.Compare(a.load, b.load) })
 	for _, s := range loads {
 		if exists(filepath.Join(s.dir, rundir.InfoFile)) {
 			runs = append(runs, s.dir)

@@ -163,7 +163,7 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	}
 
 	within := func(list []layout, least, most int) []layout {
-		return lists.Where(list, func(l layout) bool { return sizesIn(b, l).GPUs() >= least && sizesIn(b, l).GPUs() <= most })
+		return lists.Filter(list, func(l layout) bool { return sizesIn(b, l).GPUs() >= least && sizesIn(b, l).GPUs() <= most })
 	}
 	open := layouts(b, r.Size.Weights, owned)
 	switch {

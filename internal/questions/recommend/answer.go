@@ -96,7 +96,7 @@ func (s *Study) answer(ctx context.Context, sel *search.Selection, gpus int, max
 	fleet := cmp.Or(best, sel.Closest())
 	lackedTheLoad := best != nil && a.Best == nil && !a.Refuted()
 	isTested := fleet != nil && !lackedTheLoad
-	var opposites []*sweep.Opposite
+	var opposites []*sweep.SensitivityCase
 	err = s.lab.Runner.Each(ctx, 2, func(ctx context.Context, i int) (err error) {
 		if i == 0 {
 			return s.describe(ctx, sel, best, a)

@@ -18,16 +18,16 @@ import (
 
 // testAssumptions asks the question under the opposite of each assumption. If the answer has no best fleet, only
 // the opposites run that could give it one. It returns those that it has tried.
-func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer) ([]*sweep.Opposite, error) {
+func (s *Study) testAssumptions(ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer) ([]*sweep.SensitivityCase, error) {
 	isAnswer := a.Best != nil
 	limit := search.UpTo(s.MaxGPUs)
 	opposites := fleet.Point.Opposites()
 	if isAnswer {
 		limit = search.UpTo(max(s.MaxGPUs, oversize*fleet.NumGPUs()))
 	} else {
-		opposites = slices.DeleteFunc(opposites, func(o *sweep.Opposite) bool { return o.Harder })
+		opposites = slices.DeleteFunc(opposites, func(o *sweep.SensitivityCase) bool { return o.Harder })
 	}
-	results, err := search.Each(ctx, s.lab, opposites, func(ctx context.Context, o *sweep.Opposite) (*study.Dependence, error) {
+	results, err := search.Each(ctx, s.lab, opposites, func(ctx context.Context, o *sweep.SensitivityCase) (*study.Dependence, error) {
 		if s.Maximize == "" || isAnswer && a.MaxLoad == nil {
 			return sel.Moves(ctx, o, fleet, isAnswer, limit)
 		}

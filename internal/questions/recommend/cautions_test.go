@@ -199,7 +199,7 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 func TestAMissingPriceIsAskedForBesideTheGivenOnes(t *testing.T) {
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: []string{"latency.gpu=l4", "cluster.usd_per_gpu_hour=1"}})
 	expect.NoError(t, err)
-	s := &space.Scope{Constraints: space.Constraints{Base: base}, Lab: &sweep.Lab{}}
+	s := &space.Scope{Constraints: space.Constraints{Base: base}, Lab: &sweep.TrialBuilder{}}
 	expect.Same(t, "of the configuration", pricesWith(s, "a10"), "l4=1,a10=PRICE")
 	s.Lab.Prices = map[string]float64{"h200": 3}
 	expect.Same(t, "of the flag", pricesWith(s, "a10"), "h200=3,a10=PRICE")

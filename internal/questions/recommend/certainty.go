@@ -112,7 +112,7 @@ func fragile(ctx context.Context, s *search.Search, best *search.Outcome) (found
 }
 
 // laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func laterTraffic(ctx context.Context, lab *sweep.Lab, best *search.Outcome) (found metrics.Findings, err error) {
+func laterTraffic(ctx context.Context, lab *sweep.TrialBuilder, best *search.Outcome) (found metrics.Findings, err error) {
 	const hourMs = 3600e3
 	plan := best.Point.Plan
 	cutShort := plan.Limits.Requests != nil && best.Figure(summarykey.NumRequests) >= float64(*plan.Limits.Requests)

@@ -48,7 +48,7 @@ func closedLoopOf(b *config.Base) *config.Base {
 
 // newFrontier lists the shapes of a frontier. They have no buckets, one router and the engine's defaults, unless
 // the user varies those. The lab must have opened the trace.
-func newFrontier(ctx context.Context, lab *sweep.Lab, c space.Constraints) (*frontier, error) {
+func newFrontier(ctx context.Context, lab *sweep.TrialBuilder, c space.Constraints) (*frontier, error) {
 	given, t := c.Base, lab.Trace(c.Base)
 	c.Base = closedLoopOf(given)
 	c.Borders = nil
@@ -143,7 +143,7 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*loadPoint, err 
 // onGPU runs a concurrency sweep for each layout of a GPU type, then the loads at round speeds, and then the
 // splits that may cost less.
 func (f *frontier) onGPU(ctx context.Context, shapes []*space.Shape) ([]*loadPoint, error) {
-	sweeps, err := f.sweepAll(ctx, lists.Where(shapes, func(h *space.Shape) bool { return h.Kind != space.PairedPools }))
+	sweeps, err := f.sweepAll(ctx, lists.Filter(shapes, func(h *space.Shape) bool { return h.Kind != space.PairedPools }))
 	if err != nil {
 		return nil, err
 	}

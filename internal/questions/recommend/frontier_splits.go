@@ -85,7 +85,7 @@ func (f *frontier) matches(ctx context.Context, pairs []*space.Shape) (list []ma
 		if !r.hasSpeed() {
 			continue
 		}
-		partners := lists.Where(pairs, func(h *space.Shape) bool {
+		partners := lists.Filter(pairs, func(h *space.Shape) bool {
 			return h.Part(space.Decode) == r.Part(space.Decode) && highest[h.Part(space.Prefill)] > 0
 		})
 		if m, found := f.cheapestMatch(r, partners, highest); found {

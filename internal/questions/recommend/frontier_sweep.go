@@ -101,12 +101,12 @@ func (f *frontier) sweep(ctx context.Context, h *space.Shape) ([]*loadPoint, err
 // last, and end once the others dominate them.
 func (f *frontier) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
 	hasRanks := func(h *space.Shape) bool { return h.Pools()[0].Engine.DPSize > 1 }
-	first, err := search.Each(ctx, f.scope.Lab, lists.Where(shapes, func(h *space.Shape) bool { return !hasRanks(h) }), f.sweep)
+	first, err := search.Each(ctx, f.scope.Lab, lists.Filter(shapes, func(h *space.Shape) bool { return !hasRanks(h) }), f.sweep)
 	if err != nil {
 		return nil, err
 	}
 	known := paretoFront(slices.Concat(first...))
-	rest, err := search.Each(ctx, f.scope.Lab, lists.Where(shapes, hasRanks), func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
+	rest, err := search.Each(ctx, f.scope.Lab, lists.Filter(shapes, hasRanks), func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool { return isDominated(last, r, known) })
 	})
 	return append(first, rest...), err

@@ -46,7 +46,7 @@ type Question struct {
 // Study is a question that has been checked, with the shapes that it allows.
 type Study struct {
 	Question
-	lab      *sweep.Lab
+	lab      *sweep.TrialBuilder
 	space    *space.Space // nil without a target
 	frontier *frontier    // nil unless it was asked for
 	// These are for [Study.SoFar].
@@ -55,7 +55,7 @@ type Study struct {
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
-func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err error) {
+func Prepare(ctx context.Context, lab *sweep.TrialBuilder, q Question) (s *Study, err error) {
 	s = &Study{Question: q, lab: lab}
 	s.Base, err = asFitted(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also))
 	if err != nil {

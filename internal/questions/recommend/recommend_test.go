@@ -79,7 +79,7 @@ func (a ask) prepare(t *testing.T) (*Study, error) {
 	if a.attain == 0 {
 		a.attain = 0.9
 	}
-	return Prepare(t.Context(), &sweep.Lab{Runner: trial.NewRunner(a.jobs, a.store), Prices: a.prices, Target: study.Target{Attain: a.attain}}, q)
+	return Prepare(t.Context(), &sweep.TrialBuilder{Runner: trial.NewRunner(a.jobs, a.store), Prices: a.prices, Target: study.Target{Attain: a.attain}}, q)
 }
 
 func (a ask) answer(t *testing.T) (*Study, *Answer) {

@@ -21,7 +21,7 @@ import (
 // Digest returns the name of a trial. It covers all that decides its figures and findings: the program,
 // the resolved configuration, the files as package input gives them to the run, and the rules for scoring
 // and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
-func (l *Lab) Digest(p *Point, abort bool) (string, error) {
+func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 	identity, err := p.resolved.Identity(l.content)
 	if err != nil {
 		return "", err
@@ -55,13 +55,13 @@ func Digest(parts ...any) (string, error) {
 }
 
 // once returns what digest returned when it was first called for a key.
-func (l *Lab) once(key any, digest func() (string, error)) (string, error) {
+func (l *TrialBuilder) once(key any, digest func() (string, error)) (string, error) {
 	first, _ := l.digests.LoadOrStore(key, sync.OnceValues(digest))
 	return first.(func() (string, error))()
 }
 
 // content returns the name and the digest of a file or a folder. Results show the name, but not the place.
-func (l *Lab) content(path string) (string, error) {
+func (l *TrialBuilder) content(path string) (string, error) {
 	type file string
 	return l.once(file(path), func() (string, error) {
 		digest, err := input.Digest(path)
@@ -71,7 +71,7 @@ func (l *Lab) content(path string) (string, error) {
 
 // named returns the digest of what latency settings stand for beyond the files that they name: entries
 // of the user's catalogue, files beside a config.json, and the files that a fitted model names.
-func (l *Lab) named(loader *predict.Loader, s *latency.Settings) (string, error) {
+func (l *TrialBuilder) named(loader *predict.Loader, s *latency.Settings) (string, error) {
 	return l.once([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
 		parts := hardwareOf(loader, s)
 		if s.Model != "fitted" {

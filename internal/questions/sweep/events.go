@@ -35,13 +35,13 @@ func points(results *study.Results, slower bool) (list []study.Point) {
 	return list
 }
 
-func (l *Lab) tell(e study.Event) {
+func (l *TrialBuilder) tell(e study.Event) {
 	if l.Tell != nil {
 		l.Tell(e)
 	}
 }
 
-func (l *Lab) tellRow(axes []string, row *study.Row, slower bool) {
+func (l *TrialBuilder) tellRow(axes []string, row *study.Row, slower bool) {
 	if l.Tell != nil {
 		l.Tell(rowEvent(axes, row, &l.Target, slower))
 	}
@@ -69,13 +69,13 @@ func LiveEvent(g Grid, label string, t *study.Trial, target *study.Target) study
 
 type purposeKey struct{}
 
-// For returns a context in which the trials of [Lab.Run] have a purpose. Without one, they are those of a search.
+// For returns a context in which the trials of [TrialBuilder.Run] have a purpose. Without one, they are those of a search.
 func For(ctx context.Context, purpose study.Purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, purpose)
 }
 
 // tellCandidate tells of a trial that is no row of a grid.
-func (l *Lab) tellCandidate(ctx context.Context, p *Point, t *study.Trial) {
+func (l *TrialBuilder) tellCandidate(ctx context.Context, p *Point, t *study.Trial) {
 	if l.Tell == nil {
 		return
 	}

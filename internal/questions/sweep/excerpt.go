@@ -29,7 +29,7 @@ const (
 
 // Thinning returns the factor by which an excerpt is shorter than the traffic of a configuration, or 0 if it has
 // none. Only a log that is played whole by its own times has one, and a batch job.
-func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
+func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
 	r := t.Report()
 	a := c.Arrival
 	a.ImplyMode()
@@ -62,7 +62,7 @@ func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
 	return int(every)
 }
 
-// ForExcerpt returns the configuration for [Lab.RunExcerpt]. A part of a batch job gets that part of the time.
+// ForExcerpt returns the configuration for [TrialBuilder.RunExcerpt]. A part of a batch job gets that part of the time.
 func ForExcerpt(b *config.Base, every int) *config.Base {
 	c := b.Written()
 	if every == 0 || !frommeans.IsJob(&c.Arrival) {
@@ -96,8 +96,8 @@ type misses [3]float64
 func (m misses) attainment() float64 { return 1 - max(m[sample], m[peak]) - m[spikes] }
 
 // RunExcerpt estimates the trial of a point from the parts of a [transform.Excerpt]. It returns the trial of the
-// sample, with the attainments of all parts together. If every is 0, it is [Lab.Run].
-func (l *Lab) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (*study.Trial, error) {
+// sample, with the attainments of all parts together. If every is 0, it is [TrialBuilder.Run].
+func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (*study.Trial, error) {
 	if every == 0 || p.Plan.Assumed != nil {
 		return l.Run(ctx, p, abort)
 	}
@@ -141,7 +141,7 @@ func (l *Lab) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (
 }
 
 // excerpt returns that of a point's trace, which is made once.
-func (l *Lab) excerpt(p *Point, every int) (*transform.Excerpt, error) {
+func (l *TrialBuilder) excerpt(p *Point, every int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
 	first, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {
 		if frommeans.IsJob(&p.Plan.Arrival) {

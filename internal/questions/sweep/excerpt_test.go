@@ -31,11 +31,11 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 	} {
 		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls, FirstMs: 9e6, LastMs: 9e6 + c.hours*3600e3}}
 		written := baseOf(t, c.set).Written()
-		expect.Same(t, c, (&Lab{Excerpts: true}).Thinning(log, written), c.want)
-		expect.Same(t, "not asked for", new(Lab).Thinning(log, written), 0)
+		expect.Same(t, c, (&TrialBuilder{Excerpts: true}).Thinning(log, written), c.want)
+		expect.Same(t, "not asked for", new(TrialBuilder).Thinning(log, written), 0)
 	}
 	means := &tasks.Derived{Head: trace.Header{Format: frommeans.Format}}
-	expect.Same(t, "an assumed job", (&Lab{Excerpts: true}).Thinning(means, baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()), 5)
+	expect.Same(t, "an assumed job", (&TrialBuilder{Excerpts: true}).Thinning(means, baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()), 5)
 }
 
 func TestAPartOfAJobGetsThatPartOfTheTime(t *testing.T) {

@@ -42,7 +42,7 @@ func lowerUntilHolds(axis string, passed float64, holds func(load float64) (Verd
 // LoadUnder tests a highest load against an opposite, under which try runs a load. One trial shows that the answer
 // holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that holds moves
 // it. LoadUnder returns nil if the opposite cannot run.
-func (l *Lab) LoadUnder(o *Opposite, axis string, answer float64, try func(load float64) (*study.Trial, error)) (*study.Dependence, error) {
+func (l *TrialBuilder) LoadUnder(o *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error)) (*study.Dependence, error) {
 	const furthest = 32 // factor on the answer
 	b := NewBracket(axis)
 	b.Precision = 1.1
@@ -82,7 +82,7 @@ func (l *Lab) LoadUnder(o *Opposite, axis string, answer float64, try func(load 
 }
 
 // PointUnder resolves a configuration under an opposite, which may be nil, and on a repetition of its traffic.
-func (l *Lab) PointUnder(o *Opposite, r Repetition, b *config.Base) (*Point, error) {
+func (l *TrialBuilder) PointUnder(o *SensitivityCase, r Repetition, b *config.Base) (*Point, error) {
 	if o == nil {
 		return r.Point(l, b)
 	}
@@ -115,7 +115,7 @@ func (l *Lab) PointUnder(o *Opposite, r Repetition, b *config.Base) (*Point, err
 
 // DowngradeTested returns some findings, with a note in place of each caution whose opposite has run. The guess that
 // the prompts of a session extend each other becomes a note without one, since it seldom changes a fleet.
-func DowngradeTested(found metrics.Findings, opposites []*Opposite, ran []study.Dependence) (lighter metrics.Findings) {
+func DowngradeTested(found metrics.Findings, opposites []*SensitivityCase, ran []study.Dependence) (lighter metrics.Findings) {
 	for _, f := range found {
 		if f.Assumption == tasks.SessionsOnly {
 			f = f.AtMost(metrics.Note)

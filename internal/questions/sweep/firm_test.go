@@ -31,7 +31,7 @@ func TestALoadFallsToJustBelowTheCapacity(t *testing.T) {
 func TestAnOppositeCostsOneTrialUnlessItMovesTheLoad(t *testing.T) {
 	for capacity, moves := range map[float64]bool{40: true, 85: true, 90: false, 110: false, 116: true, 700: true} {
 		trials := 0
-		d, _ := new(Lab).LoadUnder(&Opposite{Harder: capacity < 100}, Users, 100, func(load float64) (*study.Trial, error) {
+		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: capacity < 100}, Users, 100, func(load float64) (*study.Trial, error) {
 			trials++
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
 		})
@@ -47,7 +47,7 @@ func TestAnOppositeCostsOneTrialUnlessItMovesTheLoad(t *testing.T) {
 
 func TestWithoutAnAnswerAnyLoadThatHoldsMovesIt(t *testing.T) {
 	for _, capacity := range []float64{0, 1, 5} {
-		d, _ := new(Lab).LoadUnder(&Opposite{}, Users, 0, func(load float64) (*study.Trial, error) {
+		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Users, 0, func(load float64) (*study.Trial, error) {
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
 		})
 		if got := *cmp.Or(d.Load, new(0.0)); got != capacity || d.Moves != (capacity > 0) {
@@ -118,7 +118,7 @@ func TestOppositesOfMeansChangeOnlyWhatWasAssumed(t *testing.T) {
 		{"arrival.rate=1 arrival.process=poisson trace.spread=1 trace.shared_prefix=100", "", "trace.pause_s=5"},
 	} {
 		base, err := config.LoadBase(config.Sources{Set: strings.Fields("trace.input=1000 trace.output=10 trace.cached=0.6 " + c.given)})
-		lab := new(Lab)
+		lab := new(TrialBuilder)
 		if err != nil || lab.Open(base, nil) != nil {
 			t.Fatal(c.given, err)
 		}

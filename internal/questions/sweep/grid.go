@@ -1,6 +1,6 @@
 // Package sweep runs every point of a grid of configurations, and sums the trials up.
 //
-// A [Grid] names the points. A [Lab] resolves each, prices it and gives it the digest under which
+// A [Grid] names the points. A [TrialBuilder] resolves each, prices it and gives it the digest under which
 // package trial keeps its outcome. Package recommend searches on the same two.
 package sweep
 

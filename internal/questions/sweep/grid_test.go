@@ -17,10 +17,10 @@ func TestTheLastAxisChangesFastest(t *testing.T) {
 		expect.Same(t, point, g.Labels(g.Choice(point)), want)
 	}
 	for index, want := range []int{2, 2, 1, 1} {
-		expect.Same(t, "a shard of four", new(Lab).Trials(g, Shard{index, 4}), want)
+		expect.Same(t, "a shard of four", new(TrialBuilder).Trials(g, Shard{index, 4}), want)
 	}
-	expect.Same(t, "a search", new(Lab).Trials(gridOf(t, "arrival.users=max"), Whole), 0)
-	expect.Same(t, "with slower passes", (&Lab{SlowerFactor: 1.2}).Trials(g, Whole), 12)
+	expect.Same(t, "a search", new(TrialBuilder).Trials(gridOf(t, "arrival.users=max"), Whole), 0)
+	expect.Same(t, "with slower passes", (&TrialBuilder{SlowerFactor: 1.2}).Trials(g, Whole), 12)
 }
 
 func TestAGridIsRefusedWithItsFault(t *testing.T) {

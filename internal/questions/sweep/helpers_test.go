@@ -48,11 +48,11 @@ func gridOf(t *testing.T, axes ...string) (g Grid) {
 	return g
 }
 
-func newLab() *Lab {
-	return &Lab{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 0.9}}
+func newLab() *TrialBuilder {
+	return &TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 0.9}}
 }
 
-func resolvedBy(t *testing.T, lab *Lab, set string) *Point {
+func resolvedBy(t *testing.T, lab *TrialBuilder, set string) *Point {
 	t.Helper()
 	base := baseOf(t, set)
 	expect.NoError(t, lab.Open(base, nil))

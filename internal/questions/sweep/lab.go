@@ -20,14 +20,14 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Lab turns configurations into trials. Goroutines may share it once its fields are set.
-type Lab struct {
+// TrialBuilder turns configurations into trials. Goroutines may share it once its fields are set.
+type TrialBuilder struct {
 	Runner *trial.Runner
 	Build  string             // identifies the program
 	Prices map[string]float64 // the price of a GPU-hour, by the GPU's name in the catalogue
 	Target study.Target       // Open fills in the SLA and the trace
 
-	// Excerpts says that traffic with a [Lab.Thinning] is searched on its excerpt. Set it before [Lab.Open].
+	// Excerpts says that traffic with a [TrialBuilder.Thinning] is searched on its excerpt. Set it before [TrialBuilder.Open].
 	Excerpts bool
 
 	// Judge, if set, checks the summary of each trial of a sweep that ran whole. Its error goes into the row.
@@ -39,11 +39,11 @@ type Lab struct {
 
 	traces   map[string]source    // by their settings
 	rebuilt  []*frommetrics.Trace // see [Folder.Keep]
-	digests  sync.Map             // see [Lab.once]
-	excerpts sync.Map             // see [Lab.excerpt]
+	digests  sync.Map             // see [TrialBuilder.once]
+	excerpts sync.Map             // see [TrialBuilder.excerpt]
 }
 
-// Point is a configuration that is ready to run. Its exported fields are part of a trial's [Lab.Digest].
+// Point is a configuration that is ready to run. Its exported fields are part of a trial's [TrialBuilder.Digest].
 type Point struct {
 	Base *config.Base `json:"-"` // with the prices
 	Plan *run.Plan    `json:"-"`
@@ -53,7 +53,7 @@ type Point struct {
 	Variation run.Variation `json:",omitzero"`
 	// Today is set if the trial compares its times with those that the trace has measured.
 	Today bool `json:",omitzero"`
-	// Opposite names the [Opposite] under which it runs, which may have changed its trace.
+	// Opposite names the [SensitivityCase] under which it runs, which may have changed its trace.
 	Opposite string `json:",omitzero"`
 	// RangeCheck is set if a second run decides whether the load is too near the capacity for error ranges.
 	RangeCheck bool `json:"Margin,omitzero"`
@@ -70,7 +70,7 @@ type Point struct {
 }
 
 // Point resolves a configuration. An error means that it is impossible.
-func (l *Lab) Point(b *config.Base) (*Point, error) {
+func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 	resolved, err := b.Resolve()
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (p *Point) Check() error {
 }
 
 // Run returns the trial of a point. With abort, it stops as soon as the target is out of reach.
-func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
+func (l *TrialBuilder) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
 	return l.runBy(ctx, func(ctx context.Context, s trial.Spec) (*study.Trial, error) {
 		s.Ended = func(t *study.Trial) { l.tellCandidate(ctx, p, t) }
 		return l.Runner.Run(ctx, s)
@@ -121,12 +121,12 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 }
 
 // RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
-func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
+func (l *TrialBuilder) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
 	p.Today = p.Plan.Assumed == nil && measurement.Comparable(p.trace, p.Plan.Arrival)
 	return l.Run(ctx, p, false)
 }
 
-func (l *Lab) runBy(
+func (l *TrialBuilder) runBy(
 	ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool,
 ) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)

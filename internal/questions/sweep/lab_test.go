@@ -117,7 +117,7 @@ func TestAPriceGoesToEveryPoolWithItsGPU(t *testing.T) {
 		pair + "cluster.decode.latency.gpu=h200": {2, 0},
 		pair + "cluster.decode.usd_per_gpu_hour=9": {2, 2},
 	} {
-		lab := &Lab{Prices: map[string]float64{"h100-sxm": 2}}
+		lab := &TrialBuilder{Prices: map[string]float64{"h100-sxm": 2}}
 		var prices []float64
 		for _, pool := range resolvedBy(t, lab, evenLog(t, 2, 1)+llama+set).Plan.Pools {
 			prices = append(prices, *cmp.Or(pool.USDPerGPUHour, new(0.0)))

@@ -115,7 +115,7 @@ func liveRow(axis, label string, purpose study.Purpose) study.Row {
 }
 
 // Trials returns the number of trials of a shard, or 0 if a search decides it.
-func (l *Lab) Trials(g Grid, s Shard) int {
+func (l *TrialBuilder) Trials(g Grid, s Shard) int {
 	switch {
 	case g.Searches():
 		return 0
@@ -133,8 +133,8 @@ func firstLoad(axis string, instances int) float64 {
 	return 1
 }
 
-// prepareSearch is [Lab.Prepare] for a grid that searches.
-func (l *Lab) prepareSearch(base *config.Base, g Grid) error {
+// prepareSearch is [TrialBuilder.Prepare] for a grid that searches.
+func (l *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
 	if err := l.Prepare(base, g.At(1)); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 }
 
 // search finds the knee for each combination of the other axes that a shard holds.
-func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+func (l *TrialBuilder) search(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	all := make([]series, shard.Size(g.At(1)))
 	err := l.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error {
 		all[i] = series{lab: l, base: base, grid: g.At(1), point: shard.Index + i*shard.Of, given: givenLoads(g[len(g)-1])}

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// checkMemory refuses a large log of which a study cannot hold what it needs: all calls, or with a [Lab.Thinning] those
+// checkMemory refuses a large log of which a study cannot hold what it needs: all calls, or with a [TrialBuilder.Thinning] those
 // of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
 func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) error {
 	const (
@@ -70,7 +70,7 @@ func busiestFlag(t trace.Trace, share float64) (flag string, err error) {
 
 // refuseEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute. It
 // leaves close cases to the check of the whole log, and also any log whose sample cannot be read.
-func (l *Lab) refuseEarly(c *config.Config, limit memory.Limit) error {
+func (l *TrialBuilder) refuseEarly(c *config.Config, limit memory.Limit) error {
 	const slack = 1.5
 	settings := c.Trace
 	if len(settings.Path) != 1 {

@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Opposite is the reverse of something that an answer assumes. A value that the user has set is no assumption.
-type Opposite struct {
+// SensitivityCase is the reverse of something that an answer assumes. A value that the user has set is no assumption.
+type SensitivityCase struct {
 	Name string
 	// Harder says that it can only need a larger fleet. Otherwise it can only need a smaller one.
 	Harder bool
@@ -32,7 +32,7 @@ type Opposite struct {
 	plain             string            // the condition without the spelling of its settings
 	eased             map[string]string // the values in Set, if it makes assumed traffic easier
 	// prepare reports whether a point makes the assumption, and fills in the changes.
-	prepare   func(*Opposite, *Point) bool
+	prepare   func(*SensitivityCase, *Point) bool
 	inPools   func(*Point) []keys.Assignment // replaces Set, if the changes depend on the fleet
 	reread    func() (trace.Trace, error)    // replaces the trace, if set
 	continued bool                           // as in [run.Variation]
@@ -41,7 +41,7 @@ type Opposite struct {
 }
 
 // opposites lists the assumptions that are tested. bench/degraded measures how often each speaks.
-var opposites = []Opposite{
+var opposites = []SensitivityCase{
 	{Name: "harder_traffic", Harder: true, prepare: harderTraffic, remedy: "a request log"},
 	{Name: "easier_traffic", prepare: easierTraffic, remedy: "a request log"},
 	{Name: "longer_requests", Harder: true, prepare: otherLengths, condition: "real requests are longer than the few in the trace", remedy: "more rows"},
@@ -62,7 +62,7 @@ var opposites = []Opposite{
 }
 
 // Opposites returns the opposite of each assumption that a point makes.
-func (p *Point) Opposites() (list []*Opposite) {
+func (p *Point) Opposites() (list []*SensitivityCase) {
 	for _, o := range opposites {
 		if o.prepare(&o, p) {
 			list = append(list, &o)
@@ -72,26 +72,26 @@ func (p *Point) Opposites() (list []*Opposite) {
 }
 
 // Dependence returns the entry of an opposite that does not move the answer, without its value.
-func (o *Opposite) Dependence() *study.Dependence {
+func (o *SensitivityCase) Dependence() *study.Dependence {
 	d := &study.Dependence{Assumption: o.Name, Harder: o.Harder, Text: fmt.Sprintf("if %s; %s would settle it", o.condition, o.remedy)}
 	d.Condition = "if " + cmp.Or(o.plain, o.condition)
 	d.Settings = o.eased
 	return d
 }
 
-func (o *Opposite) replaces(f metrics.Finding) bool {
+func (o *SensitivityCase) replaces(f metrics.Finding) bool {
 	return f.Assumption == o.Name || f.Code == o.code
 }
 
 // add adds a part to the condition, with the assignments that it stands for.
-func (o *Opposite) add(condition, spelling string, set ...keys.Assignment) {
+func (o *SensitivityCase) add(condition, spelling string, set ...keys.Assignment) {
 	o.condition = human.Join(" and ", o.condition, human.Join(" ", condition, spelling))
 	o.plain = human.Join(" and ", o.plain, condition)
 	o.Set = append(o.Set, set...)
 }
 
-// ease is [Opposite.add] for a key of assumed traffic.
-func (o *Opposite) ease(condition, spelling, key string, value int) {
+// ease is [SensitivityCase.add] for a key of assumed traffic.
+func (o *SensitivityCase) ease(condition, spelling, key string, value int) {
 	o.add(condition, spelling, assign(key, value))
 	o.eased[key] = fmt.Sprint(value)
 }
@@ -126,7 +126,7 @@ func (p *Point) allowsSpread(spread float64) bool {
 }
 
 // harderTraffic widens the lengths only if the arrivals are not open. With bursts too, no real trace is as hard.
-func harderTraffic(o *Opposite, p *Point) bool {
+func harderTraffic(o *SensitivityCase, p *Point) bool {
 	const spread = 1.5
 	if p.Plan.Assumed == nil {
 		return false
@@ -148,7 +148,7 @@ func harderTraffic(o *Opposite, p *Point) bool {
 // easierTraffic takes back what Reprise has invented: the spread of the lengths, and the conversations that hold the cached
 // tokens. If the user has stated the shared prefix, it shortens their pauses, but only under a rate, because users who
 // pause less send more.
-func easierTraffic(o *Opposite, p *Point) bool {
+func easierTraffic(o *SensitivityCase, p *Point) bool {
 	t := p.Plan.Assumed
 	if t == nil {
 		return false
@@ -181,7 +181,7 @@ func (p *Point) HasFewRows() bool {
 }
 
 // otherLengths moves the mean lengths of a few rows by two standard errors. Prompts with content keep theirs.
-func otherLengths(o *Opposite, p *Point) bool {
+func otherLengths(o *SensitivityCase, p *Point) bool {
 	errors := -2.0
 	if o.Harder {
 		errors = 2
@@ -194,13 +194,13 @@ func otherLengths(o *Opposite, p *Point) bool {
 	return p.HasFewRows() && run.LengthsOnly(p.trace)
 }
 
-func burstsOfFewRows(o *Opposite, p *Point) bool {
+func burstsOfFewRows(o *SensitivityCase, p *Point) bool {
 	o.Set = bursts
 	return p.HasFewRows() && p.assumesPoisson() && p.trace.Report().Summary != ""
 }
 
 // ofReader prepares the opposite of a guess that the reader of a log has listed.
-func ofReader(o *Opposite, p *Point) bool {
+func ofReader(o *SensitivityCase, p *Point) bool {
 	for _, a := range p.trace.Report().Assumptions {
 		if a.Name == o.Name {
 			o.reread = a.Opposite
@@ -210,12 +210,12 @@ func ofReader(o *Opposite, p *Point) bool {
 	return false
 }
 
-func ofLoggedTimes(o *Opposite, p *Point) bool {
+func ofLoggedTimes(o *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	return a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil && ofReader(o, p)
 }
 
-func underBetterRouter(o *Opposite, p *Point) bool {
+func underBetterRouter(o *SensitivityCase, p *Point) bool {
 	return p.Plan.MayFindMoreHits(p.trace) && ofReader(o, p)
 }
 
@@ -233,7 +233,7 @@ func withRouter(mode string) func(*Point) []keys.Assignment {
 
 // conversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must also
 // show a sign of them, or else every such log would get the row.
-func conversations(o *Opposite, p *Point) bool {
+func conversations(o *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	hasTimes := a.Rate != nil || a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil
 	o.continued = true
@@ -249,7 +249,7 @@ func conversations(o *Opposite, p *Point) bool {
 }
 
 // assumesAcceptance leaves the caution in place if it also doubts that the server can load its drafts.
-func assumesAcceptance(o *Opposite, p *Point) bool {
+func assumesAcceptance(o *SensitivityCase, p *Point) bool {
 	o.code = o.Name
 	for i := range p.Plan.Pools {
 		pool := &p.Plan.Pools[i]
@@ -274,13 +274,13 @@ func fewerAccepted(p *Point) []keys.Assignment {
 	})
 }
 
-func assumesText(o *Opposite, p *Point) bool {
+func assumesText(o *SensitivityCase, p *Point) bool {
 	o.Set = []keys.Assignment{assign("latency.routing", "random")}
 	return slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.AssumesText() })
 }
 
 // hasTightCache leaves the caution in place if it says more than that one GB matters.
-func hasTightCache(o *Opposite, p *Point) bool {
+func hasTightCache(o *SensitivityCase, p *Point) bool {
 	for i := range p.Plan.Pools {
 		if _, worse := p.Plan.Pools[i].TightCache(); worse {
 			o.code = ""

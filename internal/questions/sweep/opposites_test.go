@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func namesOf(list []*Opposite) (names []string) {
+func namesOf(list []*SensitivityCase) (names []string) {
 	for _, o := range list {
 		names = append(names, o.Name)
 	}
@@ -107,14 +107,14 @@ func TestACautionBecomesANoteOnceItsOppositeHasRun(t *testing.T) {
 func TestAnOppositeIsSoughtWithinAFactorOf32(t *testing.T) {
 	for harder, want := range map[bool]string{false: "115 230 460 920 1800 ", true: "87 44 22 11 5.5 "} {
 		tried := ""
-		d, err := new(Lab).LoadUnder(&Opposite{Harder: harder}, Scale, 100, func(load float64) (*study.Trial, error) {
+		d, err := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: harder}, Scale, 100, func(load float64) (*study.Trial, error) {
 			tried += fmt.Sprint(load, " ")
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: harder}}, nil
 		})
 		expect.NoError(t, err)
 		expect.Same(t, harder, fmt.Sprint(tried, d.Moves, d.Trials, d.Load == nil), fmt.Sprint(want, true, 5, harder))
 	}
-	d, _ := new(Lab).LoadUnder(&Opposite{}, Scale, 100, func(float64) (*study.Trial, error) { return Refusal(errors.New("no")), nil })
+	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, func(float64) (*study.Trial, error) { return Refusal(errors.New("no")), nil })
 	expect.Same(t, "it cannot run", d == nil, true)
 }
 

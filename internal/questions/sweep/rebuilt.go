@@ -23,7 +23,7 @@ func keptPath(dir string, t trace.Trace) string {
 }
 
 // Keep stores the rebuilt traffic that a lab has opened.
-func (f *Folder) Keep(l *Lab) error {
+func (f *Folder) Keep(l *TrialBuilder) error {
 	for _, t := range l.rebuilt {
 		if err := atomicfile.Write(keptPath(f.Dir, t), t.Write); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 
 // series is the search for the highest load at one combination of a grid's other axes.
 type series struct {
-	lab   *Lab
+	lab   *TrialBuilder
 	base  *config.Base
 	grid  Grid
 	point int
@@ -197,7 +197,7 @@ func (s *series) confirmMaxLoad(ctx context.Context, tried []study.Row, missed f
 
 // tryOpposites tests the highest load of a point. If that is 0, only the opposites run that could give it one.
 func (s *series) tryOpposites(ctx context.Context, p *Point, held float64, longer Repetition) error {
-	opposites := slices.DeleteFunc(p.Opposites(), func(o *Opposite) bool { return o.Harder && held == 0 })
+	opposites := slices.DeleteFunc(p.Opposites(), func(o *SensitivityCase) bool { return o.Harder && held == 0 })
 	for _, o := range opposites {
 		d, err := s.lab.LoadUnder(o, s.axis(), held, func(load float64) (*study.Trial, error) {
 			b, _ := s.grid.At(load).Apply(s.base, s.grid.Choice(s.point)) // valid assignments

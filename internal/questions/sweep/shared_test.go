@@ -42,7 +42,7 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 		})
 		base, err := config.LoadBase(config.Sources{Set: set})
 		expect.NoError(t, err)
-		lab := &Lab{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
+		lab := &TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
 		expect.NoError(t, lab.Open(base, nil))
 		p, err := lab.Point(base)
 		expect.NoError(t, err)

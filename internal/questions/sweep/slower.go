@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// slowed returns a configuration whose passes take [Lab].SlowerFactor times as long in every pool.
-func (l *Lab) slowed(b *config.Base) (*config.Base, error) {
+// slowed returns a configuration whose passes take [TrialBuilder].SlowerFactor times as long in every pool.
+func (l *TrialBuilder) slowed(b *config.Base) (*config.Base, error) {
 	p, err := l.Point(b)
 	if err != nil {
 		return nil, err
@@ -18,7 +18,7 @@ func (l *Lab) slowed(b *config.Base) (*config.Base, error) {
 }
 
 // addSlower adds the rows with slower passes to a sweep of loads, as points and knees. They have the same series.
-func (l *Lab) addSlower(s *study.Sweep, rows []study.Row) {
+func (l *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
 	slower := study.Results{Axes: s.Axes, Rows: rows, Target: &s.Target}
 	s.SlowerFactor = l.SlowerFactor
 	s.Points = append(s.Points, points(&slower, true)...)

@@ -80,7 +80,7 @@ func jsonOf(t *testing.T, v any) []byte {
 
 func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 	var last *study.Point
-	lab := &Lab{Tell: func(e study.Event) { last = e.Point }}
+	lab := &TrialBuilder{Tell: func(e study.Event) { last = e.Point }}
 	p := resolvedBy(t, lab, evenLog(t, 2, 1)+oneAtATime)
 	p.Plan.Arrival = workload.Settings{Scale: new(1.5)}
 	for _, c := range []struct {

@@ -29,7 +29,7 @@ var Whole = Shard{0, 1}
 func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of }
 
 // Prepare checks a grid and reads its traces. It refuses a grid of which no point is possible.
-func (l *Lab) Prepare(base *config.Base, g Grid) error {
+func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	if g.Searches() {
 		return l.prepareSearch(base, g)
 	}
@@ -60,7 +60,7 @@ func (l *Lab) Prepare(base *config.Base, g Grid) error {
 	return first
 }
 
-func (l *Lab) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
+func (l *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
 	b, err := g.Apply(base, g.Choice(i))
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (l *Lab) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
 }
 
 // Sweep runs the points of a shard of a grid that was prepared.
-func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	if g.Searches() {
 		return l.search(ctx, base, g, shard)
 	}
@@ -92,7 +92,7 @@ func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard)
 }
 
 // rows runs the points of a grid that does not search.
-func (l *Lab) rows(ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool) ([]study.Row, error) {
+func (l *TrialBuilder) rows(ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool) ([]study.Row, error) {
 	rows := make([]study.Row, shard.Size(g))
 	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
 		rows[i], err = l.row(ctx, base, g, g.Choice(shard.Index+i*shard.Of), attempt{purpose: study.Given, slower: slower})
@@ -106,12 +106,12 @@ func (l *Lab) rows(ctx context.Context, base *config.Base, g Grid, shard Shard, 
 type attempt struct {
 	purpose    study.Purpose
 	longer     Repetition
-	slower     bool // by [Lab].SlowerFactor
+	slower     bool // by [TrialBuilder].SlowerFactor
 	rangeCheck bool // as in [Point]
 }
 
-// row runs one point of a grid. Pass the result to [Lab.finish].
-func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int, a attempt) (row study.Row, err error) {
+// row runs one point of a grid. Pass the result to [TrialBuilder.finish].
+func (l *TrialBuilder) row(ctx context.Context, base *config.Base, g Grid, choice []int, a attempt) (row study.Row, err error) {
 	b, err := g.Apply(base, choice)
 	row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
 	if len(g) > 0 {
@@ -151,7 +151,7 @@ func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int, 
 }
 
 // finish judges the trial of a row, if it has one, and keeps only as much of it as the results show.
-func (l *Lab) finish(row *study.Row) {
+func (l *TrialBuilder) finish(row *study.Row) {
 	if row.Trial == nil {
 		return
 	}

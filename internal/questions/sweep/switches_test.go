@@ -24,7 +24,7 @@ func TestAnExcerptNeedsALogOf175MinutesOrADeadlineOf15(t *testing.T) {
 		{deadline + "900000", 45_000, 0, true}, {deadline + "899999", 45_000, 0, false}, {deadline + "900000", 44_999, 0, false},
 	} {
 		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls, LastMs: c.spanMs}}
-		expect.Equal(t, c, (&Lab{Excerpts: true}).Thinning(log, baseOf(t, c.set).Written()) > 0, c.want)
+		expect.Equal(t, c, (&TrialBuilder{Excerpts: true}).Thinning(log, baseOf(t, c.set).Written()) > 0, c.want)
 	}
 }
 

@@ -23,7 +23,7 @@ type source struct {
 
 // Open reads the traces of a grid. It keeps a single one in memory, unless that is large and has an excerpt, and of
 // several as many as are [Small] together. The others are read again for each trial, and must not change.
-func (l *Lab) Open(base *config.Base, g Grid) error {
+func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 	const mostPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
 	l.traces = map[string]source{}
 	l.Target.SLA = base.Written().SLA
@@ -73,15 +73,15 @@ func (l *Lab) Open(base *config.Base, g Grid) error {
 	return sameFiles(opened)
 }
 
-// Use is like [Lab.Open] for one configuration whose trace is already in memory.
-func (l *Lab) Use(base *config.Base, t trace.Trace) error {
+// Use is like [TrialBuilder.Open] for one configuration whose trace is already in memory.
+func (l *TrialBuilder) Use(base *config.Base, t trace.Trace) error {
 	s, err := newSource(t, false)
 	l.traces = map[string]source{traceKey(base): s}
 	return err
 }
 
 // onlySource returns the source of all trials of a study, or refuses it if the memory is too small.
-func (l *Lab) onlySource(t trace.Trace, c *config.Config) (source, error) {
+func (l *TrialBuilder) onlySource(t trace.Trace, c *config.Config) (source, error) {
 	every := l.Thinning(t, c)
 	if err := checkMemory(t, every, memory.Available(), 1); err != nil {
 		return source{}, err
@@ -148,4 +148,4 @@ func traceKey(b *config.Base) string {
 }
 
 // Trace returns the trace of a configuration of the grid that was opened.
-func (l *Lab) Trace(b *config.Base) trace.Trace { return l.traces[traceKey(b)].trace }
+func (l *TrialBuilder) Trace(b *config.Base) trace.Trace { return l.traces[traceKey(b)].trace }

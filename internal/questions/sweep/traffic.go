@@ -9,9 +9,9 @@ import (
 
 // Traffic says what a trial runs on. The zero value is the given traffic.
 type Traffic struct {
-	Every    int // the [Lab.Thinning] of an excerpt, or 0
+	Every    int // the [TrialBuilder.Thinning] of an excerpt, or 0
 	Copies   Repetition
-	Opposite *Opposite // of an assumption, or nil
+	Opposite *SensitivityCase // of an assumption, or nil
 	// AnswerTokens, unless it is 0, is the length to which each answer is cut.
 	AnswerTokens int32
 	// NoGaps is for a trial that is no row of the results, which alone show inter-token latencies.
@@ -22,7 +22,7 @@ type Traffic struct {
 
 // Run returns the trial of a configuration on the traffic, and its point. An impossible configuration has a
 // refused trial and no point. With abort, the run stops as soon as the target is out of reach.
-func (t Traffic) Run(ctx context.Context, l *Lab, b *config.Base, abort bool) (*study.Trial, *Point, error) {
+func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort bool) (*study.Trial, *Point, error) {
 	p, err := l.PointUnder(t.Opposite, t.Copies, ForExcerpt(b, t.Every))
 	if err != nil {
 		return Refusal(err), nil, nil

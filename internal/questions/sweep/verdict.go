@@ -17,7 +17,7 @@ func CheckSLO(s *study.Sweep) error {
 		return checkAnswers(s)
 	}
 
-	unmetRows := lists.Where(s.Rows.Rows, func(r study.Row) bool { return r.WhyNotMet(&s.Target) != "" })
+	unmetRows := lists.Filter(s.Rows.Rows, func(r study.Row) bool { return r.WhyNotMet(&s.Target) != "" })
 	if len(unmetRows) == 0 {
 		return nil
 	}

@@ -47,13 +47,13 @@ const seed = 42
 type run struct {
 	*runs.Run
 	coverage
-	side    int
-	twin    *run    // a base run whose trace is another file with the same times and lengths, or nil
-	partner *run    // the other side's run with the same trace and seed; nil unless all runs have one
-	inFirst []int32 // for each request, its row in [comparison.reference], or −1
-	paired  int     // requests that have such a row
-	tasks   []runs.Task
-	facts   []fact
+	side              int
+	equivalentBaseRun *run    // a base run whose trace is another file with the same times and lengths, or nil
+	partner           *run    // the other side's run with the same trace and seed; nil unless all runs have one
+	inFirst           []int32 // for each request, its row in [comparison.reference], or −1
+	paired            int     // requests that have such a row
+	tasks             []runs.Task
+	facts             []fact
 	// hitsByPrefixes is set if the prefixes that its prompts share stand for its cached tokens.
 	hitsByPrefixes bool
 	// figures holds the value of each figure, and its draws under Stretches.

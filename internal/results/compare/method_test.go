@@ -161,7 +161,7 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 			sides.all[i].Info.Kind = rundir.KindLive
 		}
 		sides.findTwins()
-		expect.Same(t, c, fmt.Sprint(slices.Index(sides.all, r.twin), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
+		expect.Same(t, c, fmt.Sprint(slices.Index(sides.all, r.equivalentBaseRun), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 
 // Digest identifies the run's requests. It is that of its twin, if it has one.
 func (r *run) Digest() string {
-	if r.twin != nil {
-		return r.twin.Digest()
+	if r.equivalentBaseRun != nil {
+		return r.equivalentBaseRun.Digest()
 	}
 	return r.Run.Digest()
 }
@@ -26,7 +26,7 @@ func (c *comparison) findTwins() {
 			i = slices.IndexFunc(c.sides[0], r.hasRequestsOf)
 		}
 		if i >= 0 {
-			r.twin = c.sides[0][i]
+			r.equivalentBaseRun = c.sides[0][i]
 		}
 	}
 }
@@ -42,7 +42,9 @@ func (r *run) hasContentOf(base *run) bool {
 }
 
 // differsOnlyInPriorities reports whether the run did the work of its twin. A priority is a setting.
-func (r *run) differsOnlyInPriorities() bool { return r.twin != nil && r.hasContentOf(r.twin) }
+func (r *run) differsOnlyInPriorities() bool {
+	return r.equivalentBaseRun != nil && r.hasContentOf(r.equivalentBaseRun)
+}
 
 // hasRequestsOf reports whether two runs were given the same requests. Simulations can also show that by their
 // ids, lengths and arrivals. In a closed loop of single calls, the arrivals are a result and may differ.

@@ -30,7 +30,7 @@ func (c *comparison) estimateAll() {
 			primary = append(primary, f)
 		}
 	}
-	c.judge(primary)
+	c.assignVerdicts(primary)
 }
 
 // countLost lets a percentile count lost requests as infinitely slow. If it is then infinite on both
@@ -186,8 +186,8 @@ func enough(base, new, figures int) bool {
 	return min(base, new) >= minRepeats && float64(figures)*stats.SmallestP(base, new) <= stats.Level
 }
 
-// judge applies Holm's correction across the primary figures and sets their verdicts.
-func (c *comparison) judge(figures []*Figure) {
+// assignVerdicts applies Holm's correction across the primary figures and sets their verdicts.
+func (c *comparison) assignVerdicts(figures []*Figure) {
 	var p []float64
 	for _, f := range figures {
 		p = append(p, f.change.P)

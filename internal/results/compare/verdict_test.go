@@ -216,7 +216,7 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 		sides := bare(6)
 		sides.Method, sides.Show = method, 0.03
 		sides.samples = [][]int{{0, 1}, {2, 3}, {4, 5}}
-		sides.judge([]*Figure{&f})
+		sides.assignVerdicts([]*Figure{&f})
 		return f
 	}
 	f := judged(Paired, 0.5)

@@ -84,7 +84,7 @@ func (c *comparison) work(r *run) ([]fact, error) {
 		facts = nil
 	case logs: // a digest says nothing of a log
 		facts[0].value = [...]string{c.Base.Name, c.New.Name}[r.side]
-	case r.twin != nil && !r.differsOnlyInPriorities():
+	case r.equivalentBaseRun != nil && !r.differsOnlyInPriorities():
 		facts[0].value += " (the same times and lengths, so it may differ in priorities or prefixes)"
 	}
 	for _, t := range r.Info.Traces {
@@ -114,7 +114,7 @@ func (c *comparison) work(r *run) ([]fact, error) {
 		count("input tokens", r.Figure(summarykey.TotalInputTokens))
 		count("output tokens", r.Figure(summarykey.TotalOutputTokens))
 	}
-	if !c.shared.requests || r.twin != nil || logs {
+	if !c.shared.requests || r.equivalentBaseRun != nil || logs {
 		count("further choices", float64(r.trace().OtherChoices))
 	}
 	if first := c.reference(r); first.Requests.Len > 0 && r.Requests.Len > 0 && first.Digest() == r.Digest() {

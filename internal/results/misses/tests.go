@@ -62,7 +62,7 @@ const mostMisses = 1000
 // Misses returns the misses that completed, or an even sample of them.
 func (r *Run) Misses() []*Miss {
 	n, ofTasks := r.judged()
-	all := lists.Where(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
+	all := lists.Filter(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
 	sample := make([]*Miss, min(len(all), mostMisses))
 	total := 0.0
 	for i := range sample {

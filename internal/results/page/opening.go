@@ -134,7 +134,7 @@ func (w *Hardware) Add(model, gpu string) {
 
 // AppendNew appends the texts that are neither empty nor in the list.
 func AppendNew(list []string, texts ...string) []string {
-	return lists.AppendMissing(list, lists.Where(texts, func(text string) bool { return text != "" })...)
+	return lists.AppendMissing(list, lists.Filter(texts, func(text string) bool { return text != "" })...)
 }
 
 // Title names the hardware with its number of GPUs, which may be NaN. It returns "" if it knows no name.

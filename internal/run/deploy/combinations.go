@@ -106,7 +106,7 @@ func (d *Deployment) engineName() string {
 func (d *Deployment) PairRefusals() (pairs []Refusal) {
 	var all refusals
 	d.checkCombinations(&all)
-	return lists.Where(all, func(r Refusal) bool { return r.Kind == BadPair })
+	return lists.Filter(all, func(r Refusal) bool { return r.Kind == BadPair })
 }
 
 // checkCombinations adds the rows of [combinations] that hold.

@@ -121,7 +121,7 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 		return nil, 0
 	}
 	hasOnlyNames := slices.Equal(table.Shown(h.Names), h.Names)
-	if named := lists.Where(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
+	if named := lists.Filter(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
 		return nil, 0
 	}
 	for range h.Line - 1 {

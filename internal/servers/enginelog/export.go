@@ -122,7 +122,7 @@ func (r *reader) readTwice(giveLines func(*reader) error) error {
 
 // survey finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
 func (r *reader) survey(held []entry) (isReversed bool) {
-	held = lists.Where(held, func(e entry) bool { return e.message != nil })
+	held = lists.Filter(held, func(e entry) bool { return e.message != nil })
 	r.counters = r.findCounters(held)
 	latest := map[string]float64{}
 	writer := map[string]int{} // of an engine's last periodic line

@@ -49,7 +49,7 @@ type Log struct {
 func (l *Log) Of(engine *Source) *Log {
 	own := *l
 	own.Counts = engine.Counts
-	own.Recent = lists.Where(l.Recent, func(s Sample) bool { return s.Source == engine })
+	own.Recent = lists.Filter(l.Recent, func(s Sample) bool { return s.Source == engine })
 	return &own
 }
 

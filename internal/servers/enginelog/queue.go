@@ -83,7 +83,7 @@ func (from *Source) hasQueue() bool {
 
 // Overloaded returns the engines whose requests queue, the worst first.
 func (l *Log) Overloaded() []*Source {
-	all := lists.Where(l.Engines, (*Source).hasQueue)
+	all := lists.Filter(l.Engines, (*Source).hasQueue)
 	slices.SortStableFunc(all, func(a, b *Source) int { return cmp.Compare(b.queue.waiting, a.queue.waiting) })
 	return all
 }

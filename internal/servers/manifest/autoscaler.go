@@ -50,7 +50,7 @@ var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledO
 // autoscaler returns that of a workload, or nil.
 func (w *workload) autoscaler() *Autoscaler {
 	target := w.owner.object
-	scalers := lists.Where(target.all.list, func(o *object) bool { return o.scales(target) })
+	scalers := lists.Filter(target.all.list, func(o *object) bool { return o.scales(target) })
 	target.refers = append(target.refers, scalers...)
 	if scalers == nil {
 		return w.leader().builtInAutoscaler()

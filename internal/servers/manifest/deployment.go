@@ -70,7 +70,7 @@ func read(s *source, name string) (*Deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	servers := lists.Where(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
+	servers := lists.Filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
 	if servers == nil {
 		return nil, all.noServer()
 	}
@@ -181,7 +181,7 @@ func (d *Deployment) findPools(workloads []*workload) error {
 		Remedy("Choose one with --workload NAME: %s.", listServers(leaders)).
 		Remedy("If several are equal, also give their number with --instances.")
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
-		own := lists.Where(workloads, func(w *workload) bool { return w.role == role })
+		own := lists.Filter(workloads, func(w *workload) bool { return w.role == role })
 		if own == nil {
 			continue
 		}

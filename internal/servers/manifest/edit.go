@@ -254,11 +254,11 @@ func homeless(w script.Word) bool { return w.Home.To == 0 }
 // insertionPoint returns the word before or behind which a command gets new flags: its first flag that
 // stays, or else its last word. If the branches of a script share a flag, it serves them all.
 func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed []string) (neighbour script.Word, behind bool) {
-	staying := lists.Where(c.Arguments(), func(a servercmd.Argument) bool {
+	staying := lists.Filter(c.Arguments(), func(a servercmd.Argument) bool {
 		return !slices.Contains(removed, a.Name) && !homeless(a.Words[0])
 	})
-	flags := lists.Where(staying, servercmd.Argument.IsFlag)
-	shared := lists.Where(flags, func(a servercmd.Argument) bool {
+	flags := lists.Filter(staying, servercmd.Argument.IsFlag)
+	shared := lists.Filter(flags, func(a servercmd.Argument) bool {
 		lacks := func(other *servercmd.Command) bool {
 			return !slices.ContainsFunc(other.Arguments(), func(b servercmd.Argument) bool { return b.Words[0].Home == a.Words[0].Home })
 		}
@@ -353,7 +353,7 @@ func (w *workload) gpuCounts(site *Site) (counts []count) {
 	if site.Pods > 1 {
 		w.owner.walk(func(p *place) {
 			if p.inWorkerTemplate() {
-				counts = append(counts, lists.Where(w.leader().variables.gpuCounts(p), func(c count) bool { return c.n == site.GPUsPerPod })...)
+				counts = append(counts, lists.Filter(w.leader().variables.gpuCounts(p), func(c count) bool { return c.n == site.GPUsPerPod })...)
 			}
 		})
 	}

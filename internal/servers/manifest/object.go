@@ -120,7 +120,7 @@ func (o *object) owner() (kind string, given bool) {
 // checkWhole refuses an object that other files complete or change, or that refers to such a one.
 func (o *object) checkWhole() error {
 	for _, other := range o.refers {
-		namesakes := lists.Where(o.all.list, func(one *object) bool {
+		namesakes := lists.Filter(o.all.list, func(one *object) bool {
 			return one.kind == other.kind && one.name == other.name && o.reaches(one)
 		})
 		if len(namesakes) > 1 && other.name != "" {

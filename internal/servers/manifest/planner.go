@@ -40,10 +40,10 @@ func (d *Deployment) findPlanner(all *objects, chosen, servers []*container) {
 		return slices.ContainsFunc(some, func(c *container) bool { return c.object == planner.object })
 	}
 	found := all.planners()
-	planners := lists.Where(found, func(c *container) bool { return beside(c, chosen) })
+	planners := lists.Filter(found, func(c *container) bool { return beside(c, chosen) })
 	standsApart := planners == nil
 	if standsApart && d.Pools[0].Command().IsDynamo() {
-		planners = lists.Where(found, func(c *container) bool { return !beside(c, servers) && c.object.reaches(chosen[0].object) })
+		planners = lists.Filter(found, func(c *container) bool { return !beside(c, servers) && c.object.reaches(chosen[0].object) })
 	}
 	if planners == nil {
 		return

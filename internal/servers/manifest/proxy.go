@@ -47,7 +47,7 @@ func (o *object) fronts(servers []*workload) bool {
 		return false
 	}
 	for _, part := range append(o.inlineConfigs(), o.node) {
-		named := lists.Where(servers, func(w *workload) bool {
+		named := lists.Filter(servers, func(w *workload) bool {
 			service := w.leader().object
 			host := cmp.Or(service.get("container_name").text(), service.name)
 			name, err := regexp.Compile(`(^|[^\w-])(` + regexp.QuoteMeta(service.name) + "|" + regexp.QuoteMeta(host) + `)($|[^\w-])`)
@@ -67,7 +67,7 @@ func (d *Deployment) findProxy(site *Site) bool {
 	isApart := func(w *workload) bool {
 		return !w.leader().object.compose || w.command().ServedName() != first.command().ServedName()
 	}
-	proxies := lists.Where(first.leader().object.all.list, func(o *object) bool { return o.fronts(site.workloads) })
+	proxies := lists.Filter(first.leader().object.all.list, func(o *object) bool { return o.fronts(site.workloads) })
 	if proxies == nil || slices.ContainsFunc(site.workloads, isApart) {
 		return false
 	}

@@ -141,7 +141,7 @@ func workloadsOf(containers []*container) (all []*workload) {
 // name returns what --workload calls a container among others: its object's name, with the namespace or
 // an inner name if that is not enough.
 func (c *container) name(all []*container) string {
-	namesakes := lists.Where(all, func(other *container) bool { return other != c && other.object.name == c.object.name })
+	namesakes := lists.Filter(all, func(other *container) bool { return other != c && other.object.name == c.object.name })
 	if namesakes == nil {
 		return c.object.name
 	}
@@ -162,7 +162,7 @@ func selected(servers []*container, names string) (chosen []*container, err erro
 	for want := range strings.SplitSeq(names, ",") {
 		want = strings.TrimSpace(want)
 		outer, inner, nested := strings.Cut(want, "/")
-		exact := lists.Where(servers, func(c *container) bool {
+		exact := lists.Filter(servers, func(c *container) bool {
 			if nested {
 				isPartOfObject := c.object.name == outer && slices.Contains(c.names(), inner)
 				isInNamespace := c.object.namespace == outer && c.object.name == inner
@@ -171,7 +171,7 @@ func selected(servers []*container, names string) (chosen []*container, err erro
 			return c.object.name == want
 		})
 		if exact == nil && want != "" {
-			exact = lists.Where(servers, func(c *container) bool {
+			exact = lists.Filter(servers, func(c *container) bool {
 				return slices.Contains(c.names(), want) || strings.Contains(c.object.name, want)
 			})
 		}
@@ -181,7 +181,7 @@ func selected(servers []*container, names string) (chosen []*container, err erro
 		}
 		chosen = append(chosen, exact...)
 	}
-	return lists.Where(servers, func(c *container) bool { return slices.Contains(chosen, c) }), nil
+	return lists.Filter(servers, func(c *container) bool { return slices.Contains(chosen, c) }), nil
 }
 
 // listServers names some servers with their places.

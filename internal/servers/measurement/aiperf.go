@@ -22,7 +22,7 @@ type aiperfData struct {
 var aiperfTraces = regexp.MustCompile(`trace|weka|multi_turn|dag_jsonl|exgentic|mt_bench|random_pool`)
 
 // readAIPerfPrompts reads what a summary and its input_config say of the prompts.
-func (r *result) readAIPerfPrompts(v, config gjson.Result) {
+func (r *benchmarkResult) readAIPerfPrompts(v, config gjson.Result) {
 	d := aiperfData{Result: config.Get("datasets.0")}
 	d.synthetic = d.Get("type").Str == "synthetic"
 	if input := config.Get("input"); input.Exists() {
@@ -119,9 +119,9 @@ func (d aiperfData) reuse(input float64) (r reuse) {
 
 // aiperfSummary returns the summary that AIPerf wrote beside its file of requests, with the entry of the data set
 // that each request sent. Without a summary, it returns only what the requests say.
-func aiperfSummary(requests string) result {
+func aiperfSummary(requests string) benchmarkResult {
 	records, _ := textfile.ReadFile(requests) // it has just been read as a trace
-	r := result{drafts: draftsOfAIPerfRecords(records)}
+	r := benchmarkResult{drafts: draftsOfAIPerfRecords(records)}
 	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
 	if results := readResults(text); results != nil {
 		r = results[0]

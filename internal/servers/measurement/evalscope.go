@@ -32,13 +32,13 @@ func (e evalScope) field(keys ...string) gjson.Result {
 func (e evalScope) number(keys ...string) float64 { return number(e.field(keys...), "@this") }
 
 // ofEvalScope reads such a summary, which has only means. A rate or a concurrency without a limit is −1.
-func ofEvalScope(v gjson.Result) result {
+func ofEvalScope(v gjson.Result) benchmarkResult {
 	e := evalScope{}
 	for key, value := range v.ForEach {
 		e[strings.ToLower(key.Str)] = value
 	}
 	output := e.field("avg output tokens", "average output tokens per request")
-	r := result{completed: count(e.field("success requests", "succeed requests"), "@this"), counted: true, readSettings: readEvalScopeSettings}
+	r := benchmarkResult{completed: count(e.field("success requests", "succeed requests"), "@this"), counted: true, readSettings: readEvalScopeSettings}
 	r.failed = max(0, count(e.field("total requests"), "@this")-r.completed)
 	r.input.mean = e.number("avg input tokens", "average input tokens per request")
 	r.output.mean = number(output, "@this")
@@ -64,7 +64,7 @@ func ofEvalScope(v gjson.Result) result {
 
 // readEvalScopeSettings reads the benchmark_args.json beside a summary (Arguments of evalscope 1.14). That has the
 // defaults of every data set, such as one image.
-func readEvalScopeSettings(r *result, path string) error {
+func readEvalScopeSettings(r *benchmarkResult, path string) error {
 	args, err := settingsBeside(path, "benchmark_args.json")
 	prefix := args.Get("prefix_length")
 	tokens := number(prefix, "@this")

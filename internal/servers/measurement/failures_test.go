@@ -62,25 +62,25 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 	for i, c := range []struct {
 		times Times
 		row   metrics.Row
-		want  tally
+		want  missCounts
 	}{
-		{Times{nan, nan, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 1, OutputTokens: 1}, tally{requests: 1}},
-		{Times{nan, nan, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2}, tally{}},
-		{Times{nan, 10, 9}, metrics.Row{Status: metrics.Rejected, RequestedTokens: 2}, tally{requests: 1, simulated: 1}},
-		{Times{nan, 11, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2, OutputTokens: 2, LastMs: 11}, tally{requests: 1, measured: 1, simulated: 1}},
-		{never, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, tally{requests: 1, measured: 1, simulated: 1, failed: 1}},
-		{never, metrics.Row{Status: metrics.Unfinished}, tally{}},
+		{Times{nan, nan, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 1, OutputTokens: 1}, missCounts{requests: 1}},
+		{Times{nan, nan, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2}, missCounts{}},
+		{Times{nan, 10, 9}, metrics.Row{Status: metrics.Rejected, RequestedTokens: 2}, missCounts{requests: 1, simulatedMisses: 1}},
+		{Times{nan, 11, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2, OutputTokens: 2, LastMs: 11}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1}},
+		{failedTimes, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, failed: 1}},
+		{failedTimes, metrics.Row{Status: metrics.Unfinished}, missCounts{}},
 	} {
-		v := verdicts{&metrics.SLA{ITLMs: new(10.0)}, map[string]*tally{}}
+		v := sloComparison{&metrics.SLA{ITLMs: new(10.0)}, map[string]*missCounts{}}
 		v.add(c.times, &c.row)
-		expect.Same(t, i, *v.tallyOf(""), c.want)
+		expect.Same(t, i, *v.countsFor(""), c.want)
 	}
-	for n, want := range map[tally]string{
-		{requests: 1000, measured: 10, partial: 500}:  "false*a cause that the simulation lacks",
-		{requests: 1000, simulated: 10, partial: 501}: "true*too pessimistic",
+	for n, want := range map[missCounts]string{
+		{requests: 1000, loggedMisses: 10, partlyTimed: 500}:    "false*a cause that the simulation lacks",
+		{requests: 1000, simulatedMisses: 10, partlyTimed: 501}: "true*too pessimistic",
 	} {
 		s := &metrics.Summary{Logged: &metrics.Logged{}}
-		(&verdicts{&metrics.SLA{ITLMs: new(10.0)}, map[string]*tally{"": &n}}).describe(s, true)
+		(&sloComparison{&metrics.SLA{ITLMs: new(10.0)}, map[string]*missCounts{"": &n}}).addToSummary(s, true)
 		expect.Says(t, n, fmt.Sprint(s.Logged.Attainment.Partial, s.Findings), want)
 	}
 }

@@ -53,12 +53,12 @@ func TestALogBecomesARunThatCountsEachRequestOnce(t *testing.T) {
 }
 
 func TestASummaryBecomesARunWithTheRatesThatFollowFromIt(t *testing.T) {
-	source := &Source{summary: result{completed: 10, failed: 2, input: lengths{mean: 30}, output: lengths{mean: 5}, outputRate: 20, reuse: reuse{cached: 0.25}}}
+	source := &Source{summary: benchmarkResult{completed: 10, failed: 2, input: lengths{mean: 30}, output: lengths{mean: 5}, outputRate: 20, reuse: reuse{cached: 0.25}}}
 	s, err := source.statedSummary()
 	expect.NoError(t, err)
 	expect.Same(t, "counts", []int64{s.Accounting.Offered, s.Measured.Lost, s.InputTokens, s.OutputTokens}, []int64{12, 2, 300, 50})
 	expect.Same(t, "rates", []float64{s.RequestRate, s.InputRate, s.TotalRate, s.DurationMs, s.ReuseRatio}, []float64{4, 120, 140, 2500, 0.25})
-	for want, r := range map[string]result{"no measured times": {completed: 1, failed: 1}, "": {failed: 1}} {
+	for want, r := range map[string]benchmarkResult{"no measured times": {completed: 1, failed: 1}, "": {failed: 1}} {
 		_, err := (&Source{summary: r}).statedSummary()
 		expect.Says(t, r.completed, err, want)
 	}
@@ -98,7 +98,7 @@ func TestCachedTokensBecomeACommonPrefix(t *testing.T) {
 	} {
 		calls := []*trace.Task{loggedCall("a", 0, nil), loggedCall("b", 0, nil)}
 		c.reuse.share(calls, c.cached)
-		expect.Same(t, c, lists.Common(calls[0].Nodes[0].Input.Words(nil, 1), calls[1].Nodes[0].Input.Words(nil, 1)), want)
+		expect.Same(t, c, lists.CommonPrefixLen(calls[0].Nodes[0].Input.Words(nil, 1), calls[1].Nodes[0].Input.Words(nil, 1)), want)
 	}
 	r := reuseOfGuideLLM(gjson.Parse(`{"requests":{"successful":[{"cached_tokens":1,"prompt_tokens":4},{"cached_tokens":2,"prompt_tokens":8}]}}`), gjson.Result{})
 	expect.Same(t, "GuideLLM's share", r.cached, 0.25)

@@ -117,7 +117,7 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 // takeImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
 // Their tokens add to an input that is known to lack them, or is too short to include them, because
 // older versions of vLLM's benchmark count only text.
-func (r *result) takeImages(stated Images, l *Load) error {
+func (r *benchmarkResult) takeImages(stated Images, l *Load) error {
 	l.TakesImages = true
 	m := &r.images
 	m.Count = cmp.Or(stated.Count, m.Count)
@@ -164,7 +164,7 @@ func (r *result) takeImages(stated Images, l *Load) error {
 }
 
 // addImages gives the listed calls of a benchmark the images of its data set. Each turn adds its own to the prompt.
-func (l *Load) addImages(calls []*trace.Task, summary result, stated Images) error {
+func (l *Load) addImages(calls []*trace.Task, summary benchmarkResult, stated Images) error {
 	if !summary.images.inDataSet {
 		return nil
 	}

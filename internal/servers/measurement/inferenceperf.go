@@ -16,13 +16,13 @@ var inferencePerfReport = regexp.MustCompile(`^(.*?)(stage_(\d+)|summary|per_req
 
 // ofInferencePerf reads the summary of a stage or of a run of inference-perf 0.7 (summarize_requests), whose times are
 // in seconds. Even its load "constant" has exponential gaps (ConstantLoadTimer).
-func ofInferencePerf(v gjson.Result) result {
+func ofInferencePerf(v gjson.Result) benchmarkResult {
 	s := v.Get("successes")
 	of := func(name string) lengths {
 		deviation := max(0, number(s, name+".p90")-number(s, name+".p10", name+".p90")) / 0.8 / math.Sqrt(12) // of even lengths
 		return lengths{number(s, name+".mean"), number(s, name+".median", name+".p50"), deviation}
 	}
-	r := result{
+	r := benchmarkResult{
 		completed: count(s, "count"), failed: count(v, "failures.count"), counted: true,
 		input: cmp.Or(of("prompt_tokens"), of("prompt_len")), output: cmp.Or(of("output_tokens"), of("output_len")),
 		outputRate: number(s, "throughput.output_tokens_per_sec"), pace: Pace{Rate: number(v, "load_summary.requested_rate")},
@@ -57,7 +57,7 @@ func ofInferencePerf(v gjson.Result) result {
 }
 
 // readInferencePerfSettings reads the config.yaml beside a report (DataConfig and LoadConfig).
-func readInferencePerfSettings(r *result, path string) error {
+func readInferencePerfSettings(r *benchmarkResult, path string) error {
 	var prefix, stage string
 	if m := inferencePerfReport.FindStringSubmatch(filepath.Base(path)); m != nil {
 		prefix = m[1]

@@ -210,7 +210,7 @@ func readRun(dir string, o Options) ([]*Load, error) {
 		return nil, err
 	}
 	o.ofRun = true
-	l, err := ofTrace(dir, t, result{}, o)
+	l, err := ofTrace(dir, t, benchmarkResult{}, o)
 	if err != nil {
 		return nil, usererr.Of(err).At(dir)
 	}
@@ -260,7 +260,7 @@ func whyUnmeasured(r *trace.Report, general error) error {
 }
 
 // ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
-func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, error) {
+func ofTrace(path string, t trace.Trace, summary benchmarkResult, o Options) (*Load, error) {
 	if t.Report().Measured == 0 {
 		return nil, whyUnmeasured(t.Report(), errNoTimes)
 	}
@@ -344,7 +344,7 @@ func (l *Load) takeReport(t trace.Trace, o Options) {
 }
 
 // share gives the calls of a benchmark the prefixes that they or their summary state.
-func (l *Load) share(calls []*trace.Task, summary *result, sharedPrefix int) error {
+func (l *Load) share(calls []*trace.Task, summary *benchmarkResult, sharedPrefix int) error {
 	r := summary.reuse
 	if r.dataSet == conversations { // Each call names its conversation, so the shared prefixes are known.
 		r.dataSet = ""

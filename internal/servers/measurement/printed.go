@@ -80,7 +80,7 @@ type printedBlock struct {
 }
 
 // readPrinted returns the results among the output of a terminal.
-func readPrinted(text []byte) (all []result) {
+func readPrinted(text []byte) (all []benchmarkResult) {
 	if !bytes.Contains(text, []byte("Successful")) {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (b *printedBlock) setFigure(key, label, text string, line int) {
 	b.values[key] = strconv.FormatFloat(n, 'f', -1, 64)
 }
 
-func (b *printedBlock) result() result {
+func (b *printedBlock) result() benchmarkResult {
 	v := b.values
 	// The list of arguments has the defaults of every data set.
 	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_prefix": "random", "sonnet_": "sonnet"} {

@@ -65,7 +65,7 @@ const (
 const longestCall = 1 << 24
 
 // rebuild returns the load of a result that lacks the starts of its requests.
-func (r result) rebuild(name string, o Options) (*Load, error) {
+func (r benchmarkResult) rebuild(name string, o Options) (*Load, error) {
 	pace := Pace{cmp.Or(o.Pace.Rate, r.pace.Rate), cmp.Or(o.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
 	usable := func(l lengths) bool { return l.mean >= 1 && l.mean <= longestCall/2 }
 	switch {
@@ -126,7 +126,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 }
 
 // drawParts gives a load the requests of a result, in several draws if they are few. For rerun, see [Options].
-func (l *Load) drawParts(r *result, reuse reuse, rerun bool) (err error) {
+func (l *Load) drawParts(r *benchmarkResult, reuse reuse, rerun bool) (err error) {
 	n := min(r.completed+r.unfinished, budgetCalls)
 	if r.unfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
 		l.LeftOut[reasonCancelled] = r.unfinished
@@ -158,7 +158,7 @@ func (l *Load) drawParts(r *result, reuse reuse, rerun bool) (err error) {
 
 // deriveTPOT gives a summary without a TPOT the one that follows from its E2E, its TTFT and its output length, and
 // reports whether it did. Held against the E2E alone, a long wait would pass for slow decoding, or hide in it.
-func (r *result) deriveTPOT() bool {
+func (r *benchmarkResult) deriveTPOT() bool {
 	t := &r.latencies
 	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.known()
 	if r.requests != nil || statesTPOT || r.output.mean < 2 {
@@ -181,7 +181,7 @@ func (r *result) deriveTPOT() bool {
 
 // spreadLengths sets the deviations of a summary's lengths: by the user's coefficient of variation if there is one,
 // and else from the times of a closed loop that states only means.
-func (r *result) spreadLengths(spread *float64, pace Pace) {
+func (r *benchmarkResult) spreadLengths(spread *float64, pace Pace) {
 	if spread != nil {
 		r.input = lengths{mean: r.input.mean, deviation: *spread * r.input.mean}
 		r.output = lengths{mean: r.output.mean, deviation: *spread * r.output.mean}
@@ -199,7 +199,7 @@ func (r *result) spreadLengths(spread *float64, pace Pace) {
 //
 // A mean that is a whole number overrules the second sign, except in a summary without a p99 TTFT. That was copied
 // from a table, whose lengths may be nominal.
-func (r *result) outputDeviation(pace Pace, rounds float64) (tokens float64) {
+func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens float64) {
 	const leastIdle, mostIdle = 0.1, 0.5 // in requests
 	t := &r.latencies
 	mean := r.output.mean
@@ -262,7 +262,7 @@ func (l *Load) takeRequests(requests []request) bool {
 
 // takeMedians keeps the medians of a summary, and the mean of a time that has no median. It drops TTFT and TPOT if
 // nothing was streamed.
-func (l *Load) takeMedians(r *result) error {
+func (l *Load) takeMedians(r *benchmarkResult) error {
 	m := r.medians
 	means := Times{r.latencies.TTFT.Mean, r.latencies.TPOT.Mean, r.latencies.E2E.Mean}
 	if !m.known() && math.IsNaN(m.TPOTMs) {

@@ -86,7 +86,7 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		expect.Says(t, i, fmt.Sprint(n.InputTokens, d.Images, d.ImageTokens, l.Findings), c.want)
 		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
 	}
-	r := result{requests: []request{{input: 5}}}
+	r := benchmarkResult{requests: []request{{input: 5}}}
 	expect.Says(t, "no size", r.takeImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
 	expect.NoError(t, r.takeImages(Images{Tokens: 100}, new(Load)))
 	expect.Same(t, "listed requests", r.requests[0].input, 105)

@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// result is one run of a benchmark tool, as its file summarises it.
-type result struct {
+// benchmarkResult is one run of a benchmark tool, as its file summarises it.
+type benchmarkResult struct {
 	// text is a file that holds this run alone. It is "" for a printed result.
 	text  string
 	fault error // the text is damaged
@@ -37,7 +37,7 @@ type result struct {
 	// unmodelled names its settings that give a server work which no simulated request has.
 	unmodelled []string
 	// readSettings completes the result at a path, if its tool keeps the settings in another file.
-	readSettings func(r *result, path string) error
+	readSettings func(r *benchmarkResult, path string) error
 
 	completed, failed int
 	unfinished        int // still running when the benchmark's time was up
@@ -60,14 +60,14 @@ type request struct {
 }
 
 // readResults returns the results in the text of a file, or nil if it is no benchmark's.
-func readResults(text []byte) (all []result) {
+func readResults(text []byte) (all []benchmarkResult) {
 	if all := readJSON(textfile.JSON(text)); all != nil {
 		return all
 	}
 	return readPrinted(text)
 }
 
-func readJSON(text []byte) (all []result) {
+func readJSON(text []byte) (all []benchmarkResult) {
 	if !bytes.HasPrefix(bytes.TrimLeft(text, "[ \t\r\n"), []byte("{")) {
 		return nil
 	}
@@ -141,7 +141,7 @@ func stated(of func(statistic string) float64) metrics.Distribution {
 }
 
 // setLatencies stores the statistics of a result. of returns one of them for one of the file's four names.
-func (r *result) setLatencies(ttft, tpot, itl, e2e string, of func(name, statistic string) float64) {
+func (r *benchmarkResult) setLatencies(ttft, tpot, itl, e2e string, of func(name, statistic string) float64) {
 	named := func(name string) metrics.Distribution {
 		return stated(func(statistic string) float64 { return of(name, statistic) })
 	}
@@ -153,8 +153,8 @@ func (r *result) setLatencies(ttft, tpot, itl, e2e string, of func(name, statist
 // ofServingBenchmark reads a result of vllm bench serve (vllm/benchmarks/serve.py), or of SGLang's
 // bench_serving (sglang/benchmark/server_traffic.py), which has the same origin. Both write a line for
 // each run, and the lists of requests only if asked to.
-func ofServingBenchmark(v gjson.Result) result {
-	r := result{completed: count(v, "completed"), failed: count(v, "failed"), counted: true}
+func ofServingBenchmark(v gjson.Result) benchmarkResult {
+	r := benchmarkResult{completed: count(v, "completed"), failed: count(v, "failed"), counted: true}
 	r.outputRate = cmp.Or(number(v, "output_throughput"), number(v, "total_output_tokens")/cmp.Or(number(v, "duration"), math.Inf(1)))
 	if !v.Get("failed").Exists() {
 		r.failed = max(0, sentBy(v)-r.completed)
@@ -203,7 +203,7 @@ func dataSetOf(v gjson.Result) string {
 
 // readRangeRatio sets the deviations of random lengths. SGLang and early versions of vLLM draw evenly from that share
 // of a length up to the whole (compute_random_lens), and vLLM now within that share around it. The mean tells which.
-func (r *result) readRangeRatio(v gjson.Result) {
+func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 	if name := dataSetOf(v); !v.Get("random?range?ratio").Exists() || !strings.HasPrefix(name, "random") {
 		return
 	}
@@ -249,7 +249,7 @@ func receivedNoText(v gjson.Result) bool {
 // hasRandomTokens reports whether a serving benchmark sent random token ids. vLLM's data set "random" does, and is
 // its default. SGLang's of that name repeats real text, and its "random-ids" does not. vLLM's results seldom name
 // the data set, but its random prompts are less than twice their mean length, which conversations are not.
-func (r *result) hasRandomTokens(dataSet string) bool {
+func (r *benchmarkResult) hasRandomTokens(dataSet string) bool {
 	if r.server.Engine == "sglang" || dataSet != "" {
 		return dataSet == "random-ids" || dataSet == "random" && r.server.Engine != "sglang"
 	}
@@ -257,7 +257,7 @@ func (r *result) hasRandomTokens(dataSet string) bool {
 }
 
 // readRequests reads the lists of --save-detailed and --output-details, whose times are in seconds.
-func (r *result) readRequests(v gjson.Result) {
+func (r *benchmarkResult) readRequests(v gjson.Result) {
 	inputs, outputs := v.Get("input_lens").Array(), v.Get("output_lens").Array()
 	if len(inputs) == 0 || len(outputs) != len(inputs) {
 		return
@@ -308,7 +308,7 @@ func (r *result) readRequests(v gjson.Result) {
 
 // ofGuideLLM reads a benchmark of guidellm 0.8 (GenerativeMetrics, and the classes of its scheduling
 // strategies). Its TPOT includes the first token, and its inter-token latency is our TPOT.
-func ofGuideLLM(b, report gjson.Result) result {
+func ofGuideLLM(b, report gjson.Result) benchmarkResult {
 	m := b.Get("metrics")
 	totals := m.Get("request_totals")
 	if !totals.Exists() { // older versions
@@ -317,7 +317,7 @@ func ofGuideLLM(b, report gjson.Result) result {
 	of := func(name string) lengths {
 		return lengths{number(m, name+".successful.mean"), number(m, name+".successful.median"), number(m, name+".successful.std_dev")}
 	}
-	r := result{
+	r := benchmarkResult{
 		completed: count(totals, "successful"), failed: count(totals, "errored"), unfinished: count(totals, "incomplete"),
 		input: of("prompt_token_count"), output: of("output_token_count"),
 		outputRate: number(m, "output_tokens_per_second.successful.mean"),
@@ -359,7 +359,7 @@ var msPer = map[string]float64{"": 1, "ms": 1, "s": 1e3, "sec": 1e3, "us": 1e-3,
 
 // ofAIPerf reads profile_export_aiperf.json (JsonExportData of AIPerf 0.13). Its load is the last phase
 // of input_config, or in older versions the section loadgen.
-func ofAIPerf(v gjson.Result) result {
+func ofAIPerf(v gjson.Result) benchmarkResult {
 	config := v.Get("input_config")
 	if records := v.Get("records"); records.IsObject() { // AIPerf 0.1
 		v = records
@@ -367,7 +367,7 @@ func ofAIPerf(v gjson.Result) result {
 	of := func(name string) lengths {
 		return lengths{number(v, name+".avg"), number(v, name+".p50"), number(v, name+".std")}
 	}
-	r := result{
+	r := benchmarkResult{
 		completed: count(v, "request_count.avg"), failed: count(v, "error_request_count.avg"),
 		input: of("input_sequence_length"), output: of("output_sequence_length"),
 		outputRate: number(v, "output_token_throughput.avg"),

@@ -144,14 +144,14 @@ func TestOutputsVaryIfTheTailOrIdleClientsShowIt(t *testing.T) {
 		{100, 4.4, 10, 20, 1020, 0}, {100, 4.4, 10, 20, 2742, 100}, {100.5, 4.4, 10, 20, 1020, 10}, {100.5, 9, 10, 20, 1020, 13},
 		{100, 4.4, 10, nan, nan, 10}, {100, 4.05, 10, nan, nan, 0}, {100, 4.4, 500, nan, nan, 0},
 	} {
-		r := result{completed: 8, output: lengths{mean: c.mean}, outputRate: 8 * c.mean / c.seconds}
+		r := benchmarkResult{completed: 8, output: lengths{mean: c.mean}, outputRate: 8 * c.mean / c.seconds}
 		r.latencies = metrics.Latencies{
 			TTFT: metrics.Distribution{Mean: c.meanTTFT, P99: c.p99TTFT}, TPOT: metrics.Distribution{P99: 10}, E2E: metrics.Distribution{Mean: 1000, P99: c.p99E2E},
 		}
 		r.spreadLengths(nil, Pace{Concurrency: 2})
 		expect.Same(t, c, r.output.deviation, c.want)
 	}
-	r := result{input: lengths{mean: 10}, output: lengths{mean: 30}}
+	r := benchmarkResult{input: lengths{mean: 10}, output: lengths{mean: 30}}
 	r.spreadLengths(new(0.5), Pace{})
 	expect.Same(t, "a stated spread", []float64{r.input.deviation, r.output.deviation}, []float64{5, 15})
 	skewed := lengths{mean: 110, median: 100}

@@ -21,7 +21,7 @@ type Sample struct {
 	waiting   map[uint64]sampled
 	timeSet   timeSet
 	simulated []Times
-	verdicts  verdicts
+	verdicts  sloComparison
 
 	report *trace.Report
 	// The simulation has ended this many of the waiting requests, whose logged starts span fromMs to toMs.
@@ -47,7 +47,7 @@ func Comparable(t trace.Trace, a workload.Settings) bool {
 
 // NewSample reads the measured times of a trace. sla may be nil.
 func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
-	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: verdicts{sla, map[string]*tally{}}}
+	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: sloComparison{sla, map[string]*missCounts{}}}
 	s.report = t.Report()
 	s.fromMs = math.Inf(1)
 	return s, eachCall(t, func(c call) error {
@@ -72,7 +72,7 @@ func (s *Sample) Add(r *metrics.Row) {
 	case "":
 		s.verdicts.add(one.times, r)
 	case reasonFailed:
-		s.verdicts.add(never, r)
+		s.verdicts.add(failedTimes, r)
 	}
 	if r.Status == metrics.Completed && s.timeSet.add(one.times, one.unusable, r.RequestedTokens) {
 		s.simulated = append(s.simulated, one.times.Of(r))
@@ -87,12 +87,12 @@ func (s *Sample) addUnsimulated() {
 		startMs := n.Details.Recorded.StartMs
 		inPart := whole || s.fromMs <= startMs && startMs <= s.toMs
 		if inPart && uint64(i)%s.step == 0 {
-			s.verdicts.add(never, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
+			s.verdicts.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
 		}
 	}
 	unlisted := (failures(s.report) - len(s.report.Failed)) / int(s.step)
 	for range unlisted * s.ended / len(s.waiting) {
-		s.verdicts.add(never, &metrics.Row{Status: metrics.Open})
+		s.verdicts.add(failedTimes, &metrics.Row{Status: metrics.Open})
 	}
 }
 
@@ -124,7 +124,7 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 		summary.Logged.Advice = "if this fleet wrote the log, reprise fit --requests LOG corrects the prediction"
 	}
 	s.addUnsimulated()
-	s.verdicts.describe(summary, wroteLog || !summary.Logged.Differs())
+	s.verdicts.addToSummary(summary, wroteLog || !summary.Logged.Differs())
 }
 
 // fitWouldHelp reports whether a simulated median misses the logged one, and a fit to the log would change it.

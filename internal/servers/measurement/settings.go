@@ -46,7 +46,7 @@ func otherMedia(v gjson.Result, figure string) []string {
 }
 
 // nameUnrebuilt names the settings of a benchmark that its simulated requests do not follow. shared is what they share.
-func (l *Load) nameUnrebuilt(r *result, shared reuse) {
+func (l *Load) nameUnrebuilt(r *benchmarkResult, shared reuse) {
 	if len(shared.unknown) > 0 && shared.cached == 0 {
 		l.Findings.Add("reuse_differs", "%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",
 			l.Name, strings.Join(shared.unknown, ", "))

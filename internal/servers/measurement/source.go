@@ -31,8 +31,8 @@ type Source struct {
 	// Trace holds its requests. It is nil for a result that lacks their starts, or lists only a sample.
 	Trace trace.Trace
 
-	summary result // zero for a log
-	digest  string // identifies a source without a Trace
+	summary benchmarkResult // zero for a log
+	digest  string          // identifies a source without a Trace
 }
 
 // Reader finds the measurements in files and folders. It must be closed after their last use.
@@ -196,10 +196,10 @@ func (r *Reader) ofFile(name, path string) ([]*Source, error) {
 		}
 	}
 	_, hasBadRows := errors.AsType[*trace.Refusal](unreadable)
-	if hasBadRows && !slices.ContainsFunc(results, func(r result) bool { return r.requests == nil }) {
+	if hasBadRows && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.requests == nil }) {
 		return nil, unreadable
 	}
-	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
+	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.sampled })
 	if timed && (len(results) == 1 || !r.Stages) {
 		if len(results) > 1 {
 			results[0].pace = Pace{}
@@ -242,8 +242,8 @@ func (r *Reader) ofServerAndClient(name, path string) ([]*Source, error) {
 }
 
 // checkText refuses a run whose answers were empty.
-func checkText(name string, results []result) error {
-	if i := slices.IndexFunc(results, func(r result) bool { return r.textless }); i >= 0 {
+func checkText(name string, results []benchmarkResult) error {
+	if i := slices.IndexFunc(results, func(r benchmarkResult) bool { return r.textless }); i >= 0 {
 		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
 	}
 	return nil
@@ -263,7 +263,7 @@ func runName(file string, i, runs int) string {
 }
 
 // ofResults returns a source for each run of a file. timed says that they list their requests with starts.
-func (r *Reader) ofResults(name string, text []byte, results []result, timed bool) (all []*Source, err error) {
+func (r *Reader) ofResults(name string, text []byte, results []benchmarkResult, timed bool) (all []*Source, err error) {
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
 	for i, one := range results {
 		s := &Source{Name: runName(name, i, len(results)), summary: one, digest: digest}

@@ -8,12 +8,12 @@ import (
 // spreadGuess is the coefficient of variation of a summary's outputs as its times show it, with what rebuilds its load.
 type spreadGuess struct {
 	spread  float64
-	result  result
+	result  benchmarkResult
 	options Options
 }
 
 // lacksDeviation reports whether a result is of a closed loop, and states only the mean of its outputs.
-func (r *result) lacksDeviation(pace Pace) bool {
+func (r *benchmarkResult) lacksDeviation(pace Pace) bool {
 	return r.output.median == 0 && r.output.deviation == 0 && pace.Concurrency > 1
 }
 

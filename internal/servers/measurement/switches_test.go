@@ -17,6 +17,6 @@ func TestALogOfUpTo16000CallsIsSimulatedWhole(t *testing.T) {
 
 func TestALogAndItsSimulationDisagreeFromTenMisses(t *testing.T) {
 	for misses, want := range map[int]bool{9: false, 10: true} {
-		expect.Equal(t, misses, (&tally{requests: 100, measured: misses}).differs(), want)
+		expect.Equal(t, misses, (&missCounts{requests: 100, loggedMisses: misses}).differs(), want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-func resultOf(fields string) result { return readResults([]byte("{" + fields + "}"))[0] }
+func resultOf(fields string) benchmarkResult { return readResults([]byte("{" + fields + "}"))[0] }
 
 func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
 	scope := ofEvalScope(gjson.Parse(strings.Replace(evalScopeNew, "{", `{"KV Cache Hit Rate (%)":25,`, 1)))
@@ -48,7 +48,7 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 		expect.Same(t, fields, (&Source{summary: resultOf(fields)}).coversPeriod(), !counted)
 	}
 	for want, log := range map[bool]trace.Trace{true: trace.Of(trace.Header{}, loggedCall("a", 0, nil)), false: &tasks.Derived{}} {
-		expect.Same(t, "single calls", (&Source{Trace: log, summary: result{counted: true}}).coversPeriod(), want)
+		expect.Same(t, "single calls", (&Source{Trace: log, summary: benchmarkResult{counted: true}}).coversPeriod(), want)
 	}
 }
 

@@ -230,7 +230,7 @@ func (c *Command) spellingOfRanks(rules json.RawMessage) json.RawMessage {
 
 // obsolete returns the changes to flags that only restate the layout, and takes their keys from want.
 func (c *Command) obsolete(want map[string]json.RawMessage, engines int) (changes []Change) {
-	layout := composition{left: want}
+	layout := commandBuilder{left: want}
 	if string(want["latency.expert_parallel_size"]) == "1" && c.values["moe-a2a-backend"] != "" { // it implies expert parallelism
 		delete(want, "latency.all2all_backend")
 		delete(want, "latency.two_batch_overlap")

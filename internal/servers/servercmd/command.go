@@ -30,7 +30,7 @@ type Command struct {
 	// Resolved is a JSON object of the settings that such a log states beside its arguments.
 	Resolved gjson.Result
 
-	server    *server
+	server    *engineSyntax
 	start     script.Word // the last word before the arguments
 	arguments []Argument
 	variables map[string][]script.Word

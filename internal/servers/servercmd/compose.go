@@ -14,25 +14,25 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// composition is a command in the making.
-type composition struct {
-	server *server
+// commandBuilder is a command in the making.
+type commandBuilder struct {
+	server *engineSyntax
 	words  []string
 	left   map[string]json.RawMessage // the settings that have no flag yet, by key
 	notes  []string
 	store  bool // the servers use a shared store
 
 	model   string
-	missing []string // those of the notes that [composition.miss] added
+	missing []string // those of the notes that [commandBuilder.miss] added
 }
 
 // composed is the inverse of [Parse] and [Command.Translate]. It writes the flags for settings, which are
 // JSON by key. Those without a flag stay in left. The server is nil for an engine without a table.
-func composed(engine string, settings map[string]json.RawMessage) *composition {
-	c := &composition{left: maps.Clone(settings)}
+func composed(engine string, settings map[string]json.RawMessage) *commandBuilder {
+	c := &commandBuilder{left: maps.Clone(settings)}
 	maps.DeleteFunc(c.left, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	c.take("engine.backend")
-	if i := slices.IndexFunc(servers, func(s *server) bool { return s.name == engine }); i >= 0 {
+	if i := slices.IndexFunc(servers, func(s *engineSyntax) bool { return s.name == engine }); i >= 0 {
 		c.server = servers[i]
 		c.start()
 		c.kernels()
@@ -46,7 +46,7 @@ func composed(engine string, settings map[string]json.RawMessage) *composition {
 
 // Brief writes settings for people: the engine, the model and the GPU, then flags, and keys where there are none.
 func Brief(engine string, settings map[string]json.RawMessage) string {
-	given := composition{left: settings}
+	given := commandBuilder{left: settings}
 	c := composed(engine, settings)
 	if i := slices.Index(c.words, "--"+transferFlag); i >= 0 { // the user may have another connector for these tiers
 		c.words = slices.Delete(c.words, i, i+2)
@@ -68,18 +68,18 @@ func Brief(engine string, settings map[string]json.RawMessage) string {
 	return human.Join(", ", append(parts, strings.Join(flags, " "))...)
 }
 
-func (c *composition) note(format string, args ...any) {
+func (c *commandBuilder) note(format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf(format, args...))
 }
 
 // miss adds a note without which the command starts another server than the simulated one.
-func (c *composition) miss(format string, args ...any) {
+func (c *commandBuilder) miss(format string, args ...any) {
 	c.note(format, args...)
 	c.missing = append(c.missing, fmt.Sprintf(format, args...))
 }
 
 // peek returns the value of a setting as text, or "".
-func (c *composition) peek(key string) (text string) {
+func (c *commandBuilder) peek(key string) (text string) {
 	if json.Unmarshal(c.left[key], &text) != nil {
 		return string(c.left[key])
 	}
@@ -87,19 +87,19 @@ func (c *composition) peek(key string) (text string) {
 }
 
 // take is peek, and counts the setting as dealt with.
-func (c *composition) take(key string) string {
+func (c *commandBuilder) take(key string) string {
 	defer delete(c.left, key)
 	return c.peek(key)
 }
 
 // count returns a numeric setting, or 1 if it is unset or 0.
-func (c *composition) count(key string) int {
+func (c *commandBuilder) count(key string) int {
 	n, _ := strconv.Atoi(c.peek(key))
 	return max(1, n)
 }
 
 // add appends a flag and its values.
-func (c *composition) add(name string, values ...any) {
+func (c *commandBuilder) add(name string, values ...any) {
 	c.words = append(c.words, "--"+name)
 	for _, v := range values {
 		c.words = append(c.words, fmt.Sprint(v))
@@ -107,7 +107,7 @@ func (c *composition) add(name string, values ...any) {
 }
 
 // start writes the program and its model.
-func (c *composition) start() {
+func (c *commandBuilder) start() {
 	c.words = []string{c.server.name, "serve"}
 	model := cmp.Or(c.take("latency.model_name"), modelVariable)
 	if strings.HasPrefix(model, "-") {
@@ -122,7 +122,7 @@ func (c *composition) start() {
 }
 
 // formats writes the number formats. Both engines convert weights to fp8 while they load them.
-func (c *composition) formats() {
+func (c *commandBuilder) formats() {
 	methods := map[precision.Format]string{precision.FP8: "fp8", precision.INT4: "awq_marlin", precision.NVFP4: "modelopt_fp4", precision.MXFP4: "mxfp4"}
 	if name := c.take("latency.weights"); name != "" {
 		f, _ := precision.Find(name) // a list of formats has no method
@@ -146,7 +146,7 @@ func (c *composition) formats() {
 }
 
 // rows writes the settings that a row of the table pairs with a flag.
-func (c *composition) rows() {
+func (c *commandBuilder) rows() {
 	for _, f := range c.server.flags {
 		value := c.peek(f.key)
 		if value == "" || f.values != "" && !slices.Contains(strings.Fields(f.values+" "+f.neutral), value) {
@@ -166,7 +166,7 @@ func (c *composition) rows() {
 }
 
 // expertRanks takes the keys of expert parallelism and returns its size on so many GPUs.
-func (c *composition) expertRanks(gpus int) int {
+func (c *commandBuilder) expertRanks(gpus int) int {
 	all := c.take("latency.enable_expert_parallel") == "true"
 	if n, _ := strconv.Atoi(c.take("latency.expert_parallel_size")); n > 0 || !all {
 		return max(1, n)
@@ -181,7 +181,7 @@ const (
 )
 
 // composeVLLM is the inverse of [combineVLLM].
-func composeVLLM(c *composition) {
+func composeVLLM(c *commandBuilder) {
 	ranks := c.count("engine.dp_size")
 	gpus := c.count("engine.tensor_parallel_size") * ranks
 	if ranks == 1 {
@@ -213,7 +213,7 @@ func composeVLLM(c *composition) {
 }
 
 // composeSGLang is the inverse of [combineSGLang].
-func composeSGLang(c *composition) {
+func composeSGLang(c *commandBuilder) {
 	ranks := c.count("engine.dp_size")
 	gpus := c.count("engine.tensor_parallel_size") * ranks
 	c.take("engine.tensor_parallel_size")
@@ -250,7 +250,7 @@ func composeSGLang(c *composition) {
 }
 
 // composeExchangeSGLang is the inverse of [exchangeSGLang]. An all-to-all needs every GPU to hold experts.
-func composeExchangeSGLang(c *composition, possible bool) {
+func composeExchangeSGLang(c *commandBuilder, possible bool) {
 	method, overlaps := c.take(exchangeKey), c.take(overlapKey) == "true"
 	switch {
 	case !possible:

@@ -9,7 +9,7 @@ import (
 )
 
 // everyRow returns settings that use each row of an engine's table with a key.
-func everyRow(s *server) string {
+func everyRow(s *engineSyntax) string {
 	settings := map[string]any{}
 	for _, f := range s.flags {
 		switch {

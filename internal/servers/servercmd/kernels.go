@@ -127,7 +127,7 @@ func (t *translation) moeVariables(c *Command, experts precision.Format) {
 }
 
 // kernels writes the flags that choose kernels.
-func (c *composition) kernels() {
+func (c *commandBuilder) kernels() {
 	names := kernelFlagsOf[c.server.name]
 	if c.server.name == "sglang" {
 		c.graphsSGLang()
@@ -157,7 +157,7 @@ func (c *composition) kernels() {
 }
 
 // graphsSGLang is the inverse of [translation.graphsSGLang]. Version 0.5 has one flag for all graphs.
-func (c *composition) graphsSGLang() {
+func (c *commandBuilder) graphsSGLang() {
 	if c.peek("engine.rules") == "sglang-0.5" {
 		c.take(promptGraphKey) // these rules have no graphs for prompts
 		return

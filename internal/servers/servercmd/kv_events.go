@@ -7,7 +7,7 @@ import (
 )
 
 // eventsEnabled matches what turns on the KV events of each engine in its KVEventsConfig.
-var eventsEnabled = map[*server]*regexp.Regexp{
+var eventsEnabled = map[*engineSyntax]*regexp.Regexp{
 	vllm:   regexp.MustCompile(`(?i)enable.kv.cache.events\W*(true|1)`),
 	sglang: regexp.MustCompile(`publisher\W*zmq`),
 }

@@ -174,7 +174,7 @@ func (t *translation) overriddenContext(flag string, own int) int {
 }
 
 // limits is the inverse of [translation.limits].
-func (c *composition) limits() {
+func (c *commandBuilder) limits() {
 	if c.server.name == "sglang" && c.take(encoderModeKey) == "data" {
 		c.add(dataEncoder)
 	}

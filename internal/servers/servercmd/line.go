@@ -45,7 +45,7 @@ type Line struct {
 	Connector string // vLLM's connector for KV transfers
 
 	variables   *Variables
-	server      *server
+	server      *engineSyntax
 	arguments   []lineArgument
 	environment [][2]string // names, and values with marks
 	offersCode  bool        // the script's caller may add --trust-remote-code

@@ -85,7 +85,7 @@ func offloadSGLang(t *translation, gpus float64) {
 }
 
 // takeStore reports whether the settings have a shared store. Its keys have no flags, so they stay.
-func (c *composition) takeStore() bool {
+func (c *commandBuilder) takeStore() bool {
 	gib, perGPU := c.peek(StoreKey+".gib"), c.peek(StoreKey+".gib_per_gpu")
 	unsized := c.take(StoreKey) != "" && gib+perGPU == ""
 	c.store = unsized || positive(gib)+positive(perGPU) > 0
@@ -93,12 +93,12 @@ func (c *composition) takeStore() bool {
 }
 
 // takeHostModes takes the keys that say how a host memory is written, and how it is divided.
-func (c *composition) takeHostModes() (writesBack, perGPU bool) {
+func (c *commandBuilder) takeHostModes() (writesBack, perGPU bool) {
 	return c.take(writeKey) == "back", c.take(perGPUKey) == "true"
 }
 
 // composeOffloadVLLM is the inverse of [offloadVLLM].
-func composeOffloadVLLM(c *composition, ranks int) {
+func composeOffloadVLLM(c *commandBuilder, ranks int) {
 	var writesBack, perGPU bool
 	gib, store := positive(c.peek(hostSizeKey))/float64(ranks), c.takeStore()
 	if gib > 0 {
@@ -135,7 +135,7 @@ func composeOffloadVLLM(c *composition, ranks int) {
 const gpuKey = "latency.gpu"
 
 // rankSpansNodes reports whether one node is too small for the GPUs of a data-parallel rank.
-func (c *composition) rankSpansNodes() bool {
+func (c *commandBuilder) rankSpansNodes() bool {
 	node := deploy.NodeGPUs(nil)
 	if gpu, err := predict.GPU(c.peek(gpuKey)); err == nil {
 		node = deploy.NodeGPUs(&gpu)
@@ -167,7 +167,7 @@ func joinConnectors(role string, list ...string) string {
 }
 
 // composeOffloadSGLang is the inverse of [offloadSGLang]. Each GPU has a host memory of its own anyway.
-func composeOffloadSGLang(c *composition, gpus int) {
+func composeOffloadSGLang(c *commandBuilder, gpus int) {
 	gb := math.Round(positive(c.peek(hostSizeKey)) * (1 << 30) / 1e9 / float64(gpus))
 	store := c.takeStore()
 	switch {

@@ -212,7 +212,7 @@ func shown(value string) string {
 var sizeForm = regexp.MustCompile(`^(\d+(?:\.\d+)?)([A-Za-z]+)$`)
 
 // normal returns a value in the form that the configuration reads.
-func (s *server) normal(f spelling, value string) (_ string, ok bool) {
+func (s *engineSyntax) normal(f spelling, value string) (_ string, ok bool) {
 	value = strings.TrimSpace(value)
 	switch m := sizeForm.FindStringSubmatch(value); {
 	case f.kind == toggle:

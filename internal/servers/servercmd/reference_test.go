@@ -62,7 +62,7 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 
 // compareFlag checks that every spelling of a flag gives the parser's value, or counts as unknown.
 // The shortest abbreviations differ between versions, so only those of the pinned one must work.
-func compareFlag(t *testing.T, s *server, real realFlag, pinned bool) {
+func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 	spellings := s.spellings()
 	var f *flag
 	if i := slices.IndexFunc(real.Options, func(option string) bool { return spellings[option].flag != nil }); i >= 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 // sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
-var sglang = &server{
+var sglang = &engineSyntax{
 	name:      "sglang",
 	modules:   []string{"sglang.launch_server", "dynamo.sglang"},
 	model:     "model-path",
@@ -138,7 +138,7 @@ var sglang = &server{
 	),
 }
 
-// combineSGLang implements [server.combine]. Under attention data parallelism, --tp-size and
+// combineSGLang implements [engineSyntax.combine]. Under attention data parallelism, --tp-size and
 // --max-running-requests count all ranks.
 func combineSGLang(t *translation) error {
 	n, err := t.counts("tp-size", "pp-size", "dp-size", "attn-dp-size", "page-size")

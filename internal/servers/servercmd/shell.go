@@ -71,7 +71,7 @@ var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "
 
 // start returns the server that a command starts and the index of its first argument, or nil.
 // Whatever comes before, such as python, nohup or docker run, is skipped.
-func start(words []script.Word) (*server, int) {
+func start(words []script.Word) (*engineSyntax, int) {
 	for i, w := range words {
 		for _, s := range servers {
 			switch {

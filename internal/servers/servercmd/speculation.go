@@ -123,7 +123,7 @@ func acceptSGLang(t *translation, drafts int) {
 const draftModel = "DRAFT_MODEL"
 
 // drafts takes the keys of speculative decoding. model stands for the draft's checkpoint, if it has its own.
-func (c *composition) drafts() (method, model string, tokens int) {
+func (c *commandBuilder) drafts() (method, model string, tokens int) {
 	tokens = c.count("engine.speculative.num_speculative_tokens")
 	c.take("engine.speculative.num_speculative_tokens")
 	method = c.take("engine.speculative.method")
@@ -134,7 +134,7 @@ func (c *composition) drafts() (method, model string, tokens int) {
 }
 
 // composeDraftsVLLM is the inverse of [speculateVLLM].
-func composeDraftsVLLM(c *composition) {
+func composeDraftsVLLM(c *commandBuilder) {
 	switch method, model, tokens := c.drafts(); {
 	case model != "":
 		c.add("speculative-config", fmt.Sprintf(`{"method": %q, "model": %q, "num_speculative_tokens": %d}`, method, model, tokens))
@@ -144,7 +144,7 @@ func composeDraftsVLLM(c *composition) {
 }
 
 // composeDraftsSGLang is the inverse of [speculateSGLang].
-func composeDraftsSGLang(c *composition) {
+func composeDraftsSGLang(c *commandBuilder) {
 	method, model, tokens := c.drafts()
 	if method == "" {
 		return

@@ -39,8 +39,8 @@ func (f *flag) name() string {
 	return first
 }
 
-// server describes the command line of an engine.
-type server struct {
+// engineSyntax describes the command line of an engine.
+type engineSyntax struct {
 	name    string   // the program's name, and the value of engine.backend
 	modules []string // the modules by which python -m starts it
 	flags   []flag
@@ -51,21 +51,21 @@ type server struct {
 	variables *regexp.Regexp     // matches the names of the environment variables that configure it
 	// combine translates the flags whose meaning depends on other flags or on the model.
 	combine func(*translation) error
-	compose func(*composition) // the inverse
+	compose func(*commandBuilder) // the inverse
 	// combined pairs the flags and fields that combine reads with the keys that they decide.
 	combined map[string]string
 	replicas string // the flag that starts independent engines
 }
 
-var servers = []*server{vllm, sglang}
+var servers = []*engineSyntax{vllm, sglang}
 
 // serverNamed returns the table of an engine, or nil.
-func serverNamed(engine string) *server {
-	return map[string]*server{vllm.name: vllm, sglang.name: sglang, trtllm.name: trtllm}[engine]
+func serverNamed(engine string) *engineSyntax {
+	return map[string]*engineSyntax{vllm.name: vllm, sglang.name: sglang, trtllm.name: trtllm}[engine]
 }
 
 // keyOf returns the key or the section that a flag decides, or "".
-func (s *server) keyOf(name string) string {
+func (s *engineSyntax) keyOf(name string) string {
 	if i := slices.IndexFunc(s.flags, func(f flag) bool { return f.name() == name && f.key != "" }); i >= 0 {
 		return s.flags[i].key
 	}
@@ -100,7 +100,7 @@ type spelling struct {
 }
 
 // spellings returns the flags by every option string, such as "--port" or "-tp".
-func (s *server) spellings() map[string]spelling {
+func (s *engineSyntax) spellings() map[string]spelling {
 	all := map[string]spelling{}
 	for i := range s.flags {
 		f := &s.flags[i]

@@ -14,7 +14,7 @@ import (
 
 // trtllm follows the command serve in TensorRT-LLM's commands/serve.py. It is not among [servers], because
 // its commands are only read. The file of --config holds nested options instead of flags, and is unmodelled.
-var trtllm = &server{
+var trtllm = &engineSyntax{
 	name:      "trtllm",
 	model:     "model",
 	variables: regexp.MustCompile(`^(TRTLLM|TLLM)_\w+$`),
@@ -45,7 +45,7 @@ var trtllm = &server{
 }
 
 // startTRTLLM is [start] for trtllm-serve, whose subcommand serve is optional.
-func startTRTLLM(words []script.Word) (*server, int) {
+func startTRTLLM(words []script.Word) (*engineSyntax, int) {
 	i := slices.IndexFunc(words, func(w script.Word) bool { return path.Base(w.Text()) == "trtllm-serve" })
 	switch {
 	case i < 0:
@@ -56,7 +56,7 @@ func startTRTLLM(words []script.Word) (*server, int) {
 	return trtllm, i + 1
 }
 
-// combineTRTLLM implements [server.combine]. With attention data parallelism, each GPU of --tp_size is a rank.
+// combineTRTLLM implements [engineSyntax.combine]. With attention data parallelism, each GPU of --tp_size is a rank.
 func combineTRTLLM(t *translation) error {
 	n, err := t.counts("tp-size")
 	if err != nil {

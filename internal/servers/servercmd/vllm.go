@@ -7,7 +7,7 @@ import (
 )
 
 // vllm follows EngineArgs and FrontendArgs of vLLM 0.32 to 0.36, and its FlexibleArgumentParser.
-var vllm = &server{
+var vllm = &engineSyntax{
 	name:      "vllm",
 	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry", "vllm.entrypoints.api_server", "vllm.entrypoints.grpc_server", "dynamo.vllm"},
 	model:     "model",
@@ -161,7 +161,7 @@ func retiredOption(a Argument) string {
 	return ""
 }
 
-// combineVLLM implements [server.combine]. --tensor-parallel-size counts the GPUs of one rank.
+// combineVLLM implements [engineSyntax.combine]. --tensor-parallel-size counts the GPUs of one rank.
 func combineVLLM(t *translation) error {
 	n, err := t.counts("data-parallel-size")
 	if err != nil {

@@ -67,7 +67,7 @@ func wantLongEnough(t *testing.T, got *frommetrics.Traffic, log string) {
 
 // stayed leaves out the clients that have left the queue, which no metric counts.
 func stayed(s loggers.Scenario) []loggers.Request {
-	return lists.Where(s.Requests, func(r loggers.Request) bool { return r.Fate != "gave_up" })
+	return lists.Filter(s.Requests, func(r loggers.Request) bool { return r.Fate != "gave_up" })
 }
 
 func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
@@ -84,7 +84,7 @@ func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
 }
 
 func TestLoggersLogsGiveTheTrueTraffic(t *testing.T) {
-	for _, s := range lists.Where(loggers.All(t), func(s loggers.Scenario) bool { return s.Engine == "vllm" }) {
+	for _, s := range lists.Filter(loggers.All(t), func(s loggers.Scenario) bool { return s.Engine == "vllm" }) {
 		t.Run(s.Name, func(t *testing.T) {
 			got, err := readTexts(t, "", "", contentOf(t, s.Log))
 			expect.NoError(t, err)

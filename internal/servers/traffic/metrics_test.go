@@ -228,7 +228,7 @@ func serving(all model.Matrix) http.HandlerFunc {
 			name := strconv.Quote(string(s.Metric[model.MetricNameLabel]))
 			names = append(names, name)
 			if strings.HasPrefix(r.FormValue("query"), "{__name__="+name) {
-				values := lists.Where(s.Values, func(v model.SamplePair) bool { return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS })
+				values := lists.Filter(s.Values, func(v model.SamplePair) bool { return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS })
 				found = append(found, &model.SampleStream{Metric: s.Metric, Values: values})
 			}
 		}

@@ -157,7 +157,7 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 	p.api = v1.NewAPI(client)
 
 	names := p.names()
-	counters := lists.Where(names, func(name string) bool {
+	counters := lists.Filter(names, func(name string) bool {
 		key, _ := splitName(name)
 		return roles[key] == finished
 	})
@@ -169,7 +169,7 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 		_ = p.read(Selection{}, counters, counted, false) // only for the message
 		return nil, counted.noSeries()
 	}
-	names = lists.Where(names, func(name string) bool {
+	names = lists.Filter(names, func(name string) bool {
 		key, start := splitName(name)
 		return roles[key] == held || counted.nameStarts[start]
 	})

@@ -96,7 +96,7 @@ func (s Selection) matches(labels model.Metric) bool {
 
 // exclusions keeps the negated matchers. The others describe servers, and a gateway has another job and other pods.
 func (s Selection) exclusions() Selection {
-	s.matchers = lists.Where(s.matchers, func(m matcher) bool { return m.operator[0] == '!' && m.value != "" })
+	s.matchers = lists.Filter(s.matchers, func(m matcher) bool { return m.operator[0] == '!' && m.value != "" })
 	return s
 }
 

@@ -115,7 +115,7 @@ func largestParts(b *compare.Breakdown) string {
 	}
 	size := func(p compare.Part) float64 { return math.Abs(p.New - p.Base) }
 	change := func(p compare.Part) string { return human.Signed(human.Duration(p.New - p.Base)) }
-	moved := lists.Where(b.Parts, func(p compare.Part) bool { return size(p) > noticeable*b.Total.Base })
+	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > noticeable*b.Total.Base })
 	slices.SortStableFunc(moved, func(p, q compare.Part) int { return cmp.Compare(size(q), size(p)) })
 	var named []string
 	for _, p := range moved[:min(3, len(moved))] {

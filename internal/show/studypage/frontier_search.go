@@ -34,8 +34,8 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 // byPools returns the curves that decide the answer, and the splits beside them. Splits decide only if
 // there is no single pool.
 func (t *tradeoff) byPools() (deciding, splits []curve) {
-	deciding = lists.Where(t.curves, func(c curve) bool { return !c.split })
-	splits = lists.Where(t.curves, func(c curve) bool { return c.split })
+	deciding = lists.Filter(t.curves, func(c curve) bool { return !c.split })
+	splits = lists.Filter(t.curves, func(c curve) bool { return c.split })
 	if deciding == nil {
 		return splits, nil
 	}

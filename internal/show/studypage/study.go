@@ -171,7 +171,7 @@ func costPlot(w *study.Sweep, records []study.Record) page.Plot {
 		}
 		p.Y.From = min(p.Y.From, m.At[1])
 	}
-	p.Series = lists.Where([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
+	p.Series = lists.Filter([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
 	if p.Series == nil {
 		return p
 	}
@@ -230,8 +230,8 @@ func (s *Study) WriteHTML(w io.Writer) error {
 		return page.HTMLTable(t)
 	}
 	holdsTrials := func(t page.Table) bool { return s.listsTrials && t.Head != nil }
-	filled := lists.Where(s.tables, func(t page.Table) bool { return t.Rows != nil })
-	rows := lists.Where(filled, holdsTrials)
+	filled := lists.Filter(s.tables, func(t page.Table) bool { return t.Rows != nil })
+	rows := lists.Filter(filled, holdsTrials)
 	first := slices.DeleteFunc(filled, holdsTrials)
 	plots := s.furtherPlots()
 	body := h.Body(s.opening.Render(),

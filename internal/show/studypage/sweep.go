@@ -29,7 +29,7 @@ func sweepTables(s *study.Sweep, records []study.Record, all bool) []page.Table 
 	} else if t := sweepTradeoff(s.Axes, records); t != nil {
 		answer.Title = human.Join(". ", countMeeting(s, records), t.sweepHeadline(s, records)) + "."
 		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool { return !all && t.repeats(c.key) })
-	} else if meeting := lists.Where(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
+	} else if meeting := lists.Filter(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
 		best, _ := bestTrial(nil, meeting)
 		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
 	}
@@ -48,12 +48,12 @@ func (t *tradeoff) repeats(key string) bool {
 
 // countMeeting says how many trials meet the target, without a full stop.
 func countMeeting(s *study.Sweep, records []study.Record) string {
-	count := fmt.Sprintf("%d of %s", len(lists.Where(records, meetsSLO)), human.Plural(len(records), "trial"))
+	count := fmt.Sprintf("%d of %s", len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
 	text := "SLO met in " + count
 	if !hasSLO(s) {
 		text = "No SLO was set; " + count + " served every request without overload"
 	}
-	if open := lists.Where(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(open) > 0 {
+	if open := lists.Filter(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(open) > 0 {
 		text += fmt.Sprintf("; no verdict for %d", len(open))
 	}
 	return text

@@ -16,7 +16,7 @@ import (
 )
 
 // errorText returns the whole message of a refusal in the page's words.
-func (v values) errorText(x string, r *refusal) string {
+func (v formValues) errorText(x string, r *commandError) string {
 	var all advice.Advice
 	if !r.needsMatch() { // the advice then says what to enter as the labels
 		for _, p := range r.Problems {
@@ -32,12 +32,12 @@ func (v values) errorText(x string, r *refusal) string {
 }
 
 // refusedTrial shows why a trial of a setup did not run.
-func (q *question) refusedTrial(x string, p *study.Point) g.Node {
+func (q *checkedForm) refusedTrial(x string, p *study.Point) g.Node {
 	return problem(withCapital(q.namedFields(x).inOwnWords(p.Reason, p.ReasonAdvice)))
 }
 
 // follow returns the button that follows advice on a setup or leads to its field, or nil if there is no such field.
-func (q *question) follow(x string, a advice.Advice) g.Node {
+func (q *checkedForm) follow(x string, a advice.Advice) g.Node {
 	f, hasField := q.fieldOf(x, a.Key)
 	switch {
 	case a.Key == "arrival."+byUsers && q.axis() != byUsers:
@@ -48,7 +48,7 @@ func (q *question) follow(x string, a advice.Advice) g.Node {
 		return nil
 	case f.name == modelField.name:
 		return g.Group{pickFile("Choose its config.json"),
-			g.If(!q.takesModel(x), setter("Enter the model’s name", url.Values{modelField.name: {q.model}, renameField.of(x).name: {"on"}}))}
+			g.If(!q.takesModel(x), setter("Enter the model’s name", url.Values{modelField.name: {q.model}, renameField.forSetup(x).name: {"on"}}))}
 	case a.Value == "":
 		return goTo(f)
 	}
@@ -56,7 +56,7 @@ func (q *question) follow(x string, a advice.Advice) g.Node {
 }
 
 // change returns the button that gives keys their values, or nil unless each has a field.
-func (q *question) change(x string, settings map[string]string) g.Node {
+func (q *checkedForm) change(x string, settings map[string]string) g.Node {
 	set := url.Values{}
 	var texts []string
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
@@ -64,7 +64,7 @@ func (q *question) change(x string, settings map[string]string) g.Node {
 		if !ok {
 			return nil
 		}
-		value := f.shown(settings[key])
+		value := f.displayValue(settings[key])
 		set.Set(f.name, value)
 		if i := slices.IndexFunc(f.options, func(o option) bool { return o.value == value && o.text != value }); i >= 0 {
 			value = "“" + f.options[i].text + "”"
@@ -78,18 +78,18 @@ func (q *question) change(x string, settings map[string]string) g.Node {
 }
 
 // finding shows a finding about a setup.
-func (q *question) finding(x, class string, f metrics.Finding) g.Node {
+func (q *checkedForm) finding(x, class string, f metrics.Finding) g.Node {
 	text := q.namedFields(x).inOwnWords(f.Text, f.Advice)
 	return h.P(h.Class(class), g.Text(text+" "), q.follow(x, cmp.Or(f.Advice, advice.Advice{Key: f.Setting})))
 }
 
 // weighty shows the findings that are more than notes.
-func (q *question) weighty(x string, found metrics.Findings) g.Node {
+func (q *checkedForm) weighty(x string, found metrics.Findings) g.Node {
 	return g.Map(found, func(f metrics.Finding) g.Node { return g.If(f.Weight != metrics.Note, q.finding(x, "caution", f)) })
 }
 
 // failure says why the command of a setup gave no result, and marks the fields at fault.
-func (q *question) failure(x string, r *refusal) (nodes g.Group) {
+func (q *checkedForm) failure(x string, r *commandError) (nodes g.Group) {
 	for _, p := range r.Problems {
 		p.Text = cmp.Or(p.Text, r.Message)
 		nodes = append(nodes, q.commandProblem(x, p))
@@ -101,7 +101,7 @@ func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 }
 
 // commandProblem shows one problem of a setup's command, with the button that follows its advice.
-func (q *question) commandProblem(x string, p study.Problem) g.Node {
+func (q *checkedForm) commandProblem(x string, p study.Problem) g.Node {
 	f, hasField := q.fieldAtFault(x, p)
 	if p.Advice.Key == "" && p.Key == modelField.key && !q.takesModel(x) {
 		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
@@ -132,8 +132,8 @@ func (q *question) commandProblem(x string, p study.Problem) g.Node {
 	return g.Group{h.P(h.Class("problem"), g.Text(text+" "), q.follow(x, p.Advice)), g.If(hasField, faulty(f.name))}
 }
 
-func (q *question) fieldAtFault(x string, p study.Problem) (f field, ok bool) {
-	for _, f := range slices.Concat([]field{lineField.of(x)}, q.fieldsOf(x)) {
+func (q *checkedForm) fieldAtFault(x string, p study.Problem) (f formField, ok bool) {
+	for _, f := range slices.Concat([]formField{lineField.forSetup(x)}, q.fieldsOf(x)) {
 		if f.sets(p.Key) || f.hasFlag(p.Flag) {
 			return f, true
 		}
@@ -142,8 +142,8 @@ func (q *question) fieldAtFault(x string, p study.Problem) (f field, ok bool) {
 }
 
 // lacksGPU reports whether a setup has no result because none of its inputs names a GPU.
-func (q *question) lacksGPU(x string, r *refusal) bool {
-	return r != nil && q.get(gpuField.of(x)) == "" && slices.ContainsFunc(r.Problems, func(p study.Problem) bool {
+func (q *checkedForm) lacksGPU(x string, r *commandError) bool {
+	return r != nil && q.get(gpuField.forSetup(x)) == "" && slices.ContainsFunc(r.Problems, func(p study.Problem) bool {
 		f, _ := q.fieldAtFault(x, p)
 		return f.key == gpuField.key
 	})

@@ -20,8 +20,8 @@ import (
 
 const maxFormBytes = 256 << 10
 
-// parts maps the ids of elements to their new content.
-type parts map[string]g.Node
+// domUpdates maps the ids of elements to their new content.
+type domUpdates map[string]g.Node
 
 // stream sends the parts that have changed, as a line of JSON.
 type stream struct {
@@ -29,7 +29,7 @@ type stream struct {
 	sent map[string]string
 }
 
-func (s *stream) send(p parts) {
+func (s *stream) send(p domUpdates) {
 	changed := map[string]string{}
 	for id, node := range p {
 		var html strings.Builder
@@ -56,20 +56,20 @@ func parseForm(w http.ResponseWriter, r *http.Request) (ok bool) {
 
 // streamed returns the handler of a form. The browser drops the request when a field changes or the
 // tab closes, which ends the context and so kills the children.
-func (s *Server) streamed(answer func(context.Context, *question, func(parts))) http.HandlerFunc {
+func (s *Server) streamed(answer func(context.Context, *checkedForm, func(domUpdates))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !parseForm(w, r) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		out := stream{w: w, sent: map[string]string{}}
-		out.send(s.inputs(values(r.PostForm)))
-		q, refused := s.read(r.Context(), values(r.PostForm))
+		out.send(s.inputs(formValues(r.PostForm)))
+		q, refused := s.read(r.Context(), formValues(r.PostForm))
 		if refused == nil && q.needsRebuilding() {
 			refused = s.rebuild(r.Context(), q)
 		}
 		if refused != nil {
-			out.send(s.refused(values(r.PostForm), refused))
+			out.send(s.refused(formValues(r.PostForm), refused))
 			return
 		}
 		answer(r.Context(), q, out.send)
@@ -87,11 +87,11 @@ type setup struct {
 	findings    metrics.Findings
 	voids       metrics.Findings // those that void the trial at the user's load
 	sweep       *study.Sweep     // once the command has ended well
-	refusal     *refusal         // once it has not
+	refusal     *commandError    // once it has not
 }
 
-// given returns the last trial at the user's load, which is the longest, or nil.
-func (u *setup) given() *study.Point {
+// trialAtUserLoad returns the last trial at the user's load, which is the longest, or nil.
+func (u *setup) trialAtUserLoad() *study.Point {
 	for _, p := range slices.Backward(u.points) {
 		if p.Purpose == study.Given && !p.Slower {
 			return &p
@@ -104,13 +104,13 @@ func (u *setup) ended() bool { return u.sweep != nil || u.refusal != nil }
 
 // meets reports whether the setup meets the SLO at the user's load, and no finding voids that.
 func (u *setup) meets() bool {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return p != nil && p.Meets != nil && *p.Meets && u.voids == nil
 }
 
 // gpu returns the GPU of the field, or else of the setup's files, or "".
-func (u *setup) gpu(q *question) string {
-	gpu := q.get(gpuField.of(u.letter))
+func (u *setup) gpu(q *checkedForm) string {
+	gpu := q.get(gpuField.forSetup(u.letter))
 	for _, d := range u.deployments {
 		gpu = cmp.Or(gpu, d.GPU)
 	}
@@ -130,7 +130,7 @@ func costOf(gpus float64, usdPerHour *float64, job *study.Job) (usd, size float6
 
 // cost is [costOf] for a setup that ran.
 func (u *setup) cost() (usd, size float64) {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return costOf(*p.GPUs, p.USDPerHour, p.Job)
 }
 
@@ -148,13 +148,13 @@ func (u *setup) take(e study.Event) {
 	}
 }
 
-func (u *setup) end(q *question, s *study.Sweep, err error) {
+func (u *setup) end(q *checkedForm, s *study.Sweep, err error) {
 	if err != nil {
 		u.refusal = asRefusal(err)
 		return
 	}
 	*u = setup{letter: u.letter, layout: u.layout, repairs: u.repairs, points: s.Points, deployments: s.Deployments, sweep: s}
-	if p := u.given(); p != nil {
+	if p := u.trialAtUserLoad(); p != nil {
 		u.findings = slices.Clone(p.Findings)
 		for i, f := range u.findings {
 			if u.cutsRequests(f.Advice.Key, f.Advice.Value) {
@@ -176,7 +176,7 @@ func (u *setup) cutsRequests(key, value string) bool {
 
 // simulate runs the command of a setup, and makes each change to the setup through update. If the servers hold the
 // requests only with lower defaults, or on more GPUs where the form leaves that open, it runs the command again with those.
-func (s *Server) simulate(ctx context.Context, q *question, u *setup, update func(change func())) {
+func (s *Server) simulate(ctx context.Context, q *checkedForm, u *setup, update func(change func())) {
 	var result study.Sweep
 	err := s.program.ask(ctx, q.sweep(u), &result, func(e study.Event) {
 		if e.Point == nil || e.Point.Reason != study.WouldNotStart { // a repair may follow
@@ -184,7 +184,7 @@ func (s *Server) simulate(ctx context.Context, q *question, u *setup, update fun
 		}
 	})
 	larger := result.Layout
-	if r, ok := errors.AsType[*refusal](err); ok && r.Shortage != nil {
+	if r, ok := errors.AsType[*commandError](err); ok && r.Shortage != nil {
 		larger = r.Shortage.Layout
 	}
 	switch {
@@ -200,14 +200,14 @@ func (s *Server) simulate(ctx context.Context, q *question, u *setup, update fun
 }
 
 // answer runs the command of each setup, and redraws the page after every event.
-func (s *Server) answer(ctx context.Context, q *question, send func(parts)) {
+func (s *Server) answer(ctx context.Context, q *checkedForm, send func(domUpdates)) {
 	var setups []*setup
 	for _, x := range q.letters() {
 		setups = append(setups, &setup{letter: x})
 	}
-	send(parts{"about": s.aboutModel(q), "commands": commands(q, setups), "runs": s.runLinks()})
+	send(domUpdates{"about": s.aboutModel(q), "commands": commands(q, setups), "runs": s.runLinks()})
 	var drawing sync.Mutex
-	show := func(change func() parts) {
+	show := func(change func() domUpdates) {
 		drawing.Lock()
 		defer drawing.Unlock()
 		if ctx.Err() == nil {
@@ -217,13 +217,13 @@ func (s *Server) answer(ctx context.Context, q *question, send func(parts)) {
 	var all sync.WaitGroup
 	for _, u := range setups {
 		all.Go(func() {
-			s.simulate(ctx, q, u, func(change func()) { show(func() parts { change(); return results(q, setups) }) })
+			s.simulate(ctx, q, u, func(change func()) { show(func() domUpdates { change(); return results(q, setups) }) })
 		})
 	}
 	var panel g.Group
 	judged := map[string]bool{} // a copy of a card has the same logs
 	for _, x := range q.letters() {
-		for _, log := range ofKind(q.files[serverSlot.of(x).name], engineLog) {
+		for _, log := range ofKind(q.files[serverSlot.forSetup(x).name], engineLog) {
 			if !judged[log.path] {
 				panel = append(panel, s.explained(ctx, q, x, log).panel)
 			}
@@ -240,22 +240,22 @@ func (s *Server) answer(ctx context.Context, q *question, send func(parts)) {
 			fittable = append(fittable, result)
 		}
 		if one.differs {
-			show(func() parts { q.contradicted = true; return results(q, setups) })
+			show(func() domUpdates { q.contradicted = true; return results(q, setups) })
 		}
 	}
-	show(func() parts { return parts{"explained": panel} })
+	show(func() domUpdates { return domUpdates{"explained": panel} })
 	if fittable != nil && q.files[fittedFile] == nil {
 		panel = append(panel, s.offerFit(ctx, q, fittable, loads))
-		show(func() parts { return parts{"explained": panel} })
+		show(func() domUpdates { return domUpdates{"explained": panel} })
 	}
 	all.Wait()
 }
 
 // results leaves out what is not known yet, so that the old content stays there, dimmed.
-func results(q *question, setups []*setup) parts {
-	p := parts{}
+func results(q *checkedForm, setups []*setup) domUpdates {
+	p := domUpdates{}
 	for _, u := range setups {
-		if u.ended() || u.given() != nil {
+		if u.ended() || u.trialAtUserLoad() != nil {
 			p["result-"+u.letter] = u.result(q)
 		}
 	}

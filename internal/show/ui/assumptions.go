@@ -27,7 +27,7 @@ func isAboutLoad(f metrics.Finding) bool {
 
 // otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
 // since those bear on the capacity.
-func (u *setup) otherFindings(q *question) (found metrics.Findings) {
+func (u *setup) otherFindings(q *checkedForm) (found metrics.Findings) {
 	for _, f := range u.sweep.Findings {
 		own, p := u.trialWith(f)
 		isShown := u.voids.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
@@ -60,7 +60,7 @@ func (u *setup) scenarios() []study.Dependence {
 	if u.sweep == nil || u.knee == nil || !u.ran() {
 		return nil
 	}
-	list := lists.Where(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
+	list := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
 	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
 		list = append(list, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
 	}
@@ -70,7 +70,7 @@ func (u *setup) scenarios() []study.Dependence {
 // lowestCapacity names the scenario with the lowest capacity, or is "" if none differs from the setup's.
 func (u *setup) lowestCapacity() string {
 	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
-	others := lists.Where(u.scenarios(), func(d study.Dependence) bool { return load(d) != optional.Or(u.knee.Meets, 0) })
+	others := lists.Filter(u.scenarios(), func(d study.Dependence) bool { return load(d) != optional.Or(u.knee.Meets, 0) })
 	if others == nil {
 		return ""
 	}
@@ -79,7 +79,7 @@ func (u *setup) lowestCapacity() string {
 }
 
 // reversal names the scenarios that would change the verdict.
-func (u *setup) reversal(q *question) g.Node {
+func (u *setup) reversal(q *checkedForm) g.Node {
 	meets := u.meets()
 	var conditions []string
 	for _, d := range u.scenarios() {
@@ -98,7 +98,7 @@ func (u *setup) reversal(q *question) g.Node {
 }
 
 // cautions shows what may change the decision, and so stays in view.
-func (u *setup) cautions(q *question) g.Node {
+func (u *setup) cautions(q *checkedForm) g.Node {
 	list := g.Map(u.repairs, func(r study.Repair) g.Node {
 		f, _ := setupField(r.Key)
 		return h.P(h.Class("caution"), g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
@@ -109,13 +109,13 @@ func (u *setup) cautions(q *question) g.Node {
 	}
 	shown := u.findings
 	if u.failsToStart() { // its verdict has the voids
-		shown = lists.Where(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voids, f) })
+		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voids, f) })
 	}
 	return g.Group{list, q.weighty(u.letter, shown)}
 }
 
 // assumptions is the control behind which a card has its scenarios and its notes.
-func (u *setup) assumptions(q *question) g.Node {
+func (u *setup) assumptions(q *checkedForm) g.Node {
 	if !u.ran() {
 		return nil
 	}
@@ -123,7 +123,7 @@ func (u *setup) assumptions(q *question) g.Node {
 	for _, d := range u.scenarios() {
 		list = append(list, h.P(g.Textf("The capacity is %s %s. ", q.loadText(optional.Or(d.Load, 0)), d.Condition), q.change(u.letter, d.Settings)))
 	}
-	p := u.given()
+	p := u.trialAtUserLoad()
 	isOverloaded := !u.meets() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
 	list = append(list, g.If(!isOverloaded && !q.isBatch(), hint(page.RangeOf(p.Expected))))
 	for _, f := range u.findings.Of(metrics.Note) {

@@ -36,10 +36,10 @@ type expectation struct {
 }
 
 // fields returns the values that give the form the traffic of a benchmark. Its load stays if the benchmark states none.
-func (l measuredLoad) fields(axis string) values {
-	v := values{axisField.name: {axis}}
+func (l measuredLoad) fields(axis string) formValues {
+	v := formValues{axisField.name: {axis}}
 	for _, other := range []string{byRate, byConcurrency, byBatch} {
-		with := values{axisField.name: {other}}
+		with := formValues{axisField.name: {other}}
 		if load := l.Traffic[with.loadField().key]; load != nil {
 			v = with
 			v.set(v.loadField(), string(load))
@@ -52,7 +52,7 @@ func (l measuredLoad) fields(axis string) values {
 }
 
 // table shows the figures of a load, and offers its traffic unless a log is the traffic.
-func (q *question) table(l measuredLoad) g.Node {
+func (q *checkedForm) table(l measuredLoad) g.Node {
 	t := page.Table{Head: page.Cells("", "measured", "expected", "usual range", "")}
 	add := func(name string, e *expectation, format func(float64) string) {
 		if e != nil {
@@ -75,7 +75,7 @@ type explanation struct {
 }
 
 // explained holds a benchmark's result or an engine's log against a setup.
-func (s *Server) explained(ctx context.Context, q *question, x string, file upload) (e explanation) {
+func (s *Server) explained(ctx context.Context, q *checkedForm, x string, file upload) (e explanation) {
 	title := "Your benchmark against setup A: " + file.name
 	if file.kind != benchmarkFile {
 		title = "Your server’s log against setup " + strings.ToUpper(x) + ": " + file.name
@@ -114,7 +114,7 @@ func (s *Server) explained(ctx context.Context, q *question, x string, file uplo
 	}
 	if speed.WouldFit != nil {
 		u := s.simulated(ctx, q, x)
-		speed.WouldFit = lists.Where(speed.WouldFit, func(r remedy) bool { return !u.cutsRequests(contextField.key, r.settings()[contextField.key]) })
+		speed.WouldFit = lists.Filter(speed.WouldFit, func(r remedy) bool { return !u.cutsRequests(contextField.key, r.settings()[contextField.key]) })
 	}
 	remedies := h.Div(h.Class("actions"), g.Map(speed.WouldFit, func(r remedy) g.Node { return q.change(x, r.settings()) }))
 	content := g.Group{paragraph(human.Join(" ", speed.Text, speed.Limits.Text)), paragraph(q.basis(x, file, speed.Server)),
@@ -125,7 +125,7 @@ func (s *Server) explained(ctx context.Context, q *question, x string, file uplo
 }
 
 // isContradicted reports whether a benchmark contradicts the speed at which a setup is simulated.
-func (q *question) isContradicted(x string) bool {
+func (q *checkedForm) isContradicted(x string) bool {
 	isMended := q.usesFit(x) && !q.files[fittedFile][0].missesTTFT
 	return q.contradicted && x == letters[0] && !isMended
 }
@@ -143,11 +143,11 @@ func (r remedy) settings() map[string]string {
 }
 
 // basis says with what a command has compared a file, and what the cards take from that file.
-func (q *question) basis(x string, file upload, server string) string {
+func (q *checkedForm) basis(x string, file upload, server string) string {
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
 	case engineLog:
-		return text + ". The setup takes its settings from " + describing(q.files[serverSlot.of(x).name])[0].name + ", but not its speed."
+		return text + ". The setup takes its settings from " + describing(q.files[serverSlot.forSetup(x).name])[0].name + ", but not its speed."
 	case logExcerpt:
 		return text + ". The log lacks its start-up lines, so give setup A the settings of the server that wrote it."
 	}
@@ -155,9 +155,9 @@ func (q *question) basis(x string, file upload, server string) string {
 }
 
 // asTraffic returns the button that makes an engine's log the traffic, with the others beside it, if it counts requests.
-func (q *question) asTraffic(x string, log upload) g.Node {
+func (q *checkedForm) asTraffic(x string, log upload) g.Node {
 	var ids []string
-	for _, file := range slices.Concat(q.files[serverSlot.of(x).name], q.files[benchmarkFile]) {
+	for _, file := range slices.Concat(q.files[serverSlot.forSetup(x).name], q.files[benchmarkFile]) {
 		if file.hasRequests {
 			ids = append(ids, filepath.Base(file.path))
 		}

@@ -18,35 +18,35 @@ import (
 
 // ran reports whether the setup was simulated at the user's load, on servers that would start.
 func (u *setup) ran() bool {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return p != nil && p.Status != study.Refused && p.Reason != study.WouldNotStart && p.GPUs != nil && u.deployments != nil
 }
 
 func (u *setup) failsToStart() bool {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return p != nil && p.Reason == study.WouldNotStart
 }
 
 // undecided reports whether a setup that ran has no verdict.
 func (u *setup) undecided() bool {
-	meets := u.given().Meets
+	meets := u.trialAtUserLoad().Meets
 	return meets == nil || *meets && u.voids != nil
 }
 
 // refusesLoad reports whether the user's load could not be simulated, although others could.
 func (u *setup) refusesLoad() bool {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return p != nil && p.Status == study.Refused && u.knee != nil && u.knee.Meets != nil
 }
 
 // result is the part of a card below its controls.
-func (u *setup) result(q *question) g.Node {
+func (u *setup) result(q *checkedForm) g.Node {
 	return g.Group{u.outcome(q), u.cautions(q), u.memory(q), u.assumptions(q)}
 }
 
 // outcome is the verdict with its figures, or the reason why there is none.
-func (u *setup) outcome(q *question) g.Node {
-	p := u.given()
+func (u *setup) outcome(q *checkedForm) g.Node {
+	p := u.trialAtUserLoad()
 	switch {
 	case u.refusal != nil && u.refusal.Shortage != nil:
 		return u.shortage(q, u.refusal.Shortage)
@@ -122,7 +122,7 @@ func perMillion(p *study.Point) string {
 }
 
 // batch says when the setup ends the job, and what that costs.
-func (u *setup) batch(q *question, p *study.Point) g.Node {
+func (u *setup) batch(q *checkedForm, p *study.Point) g.Node {
 	mark := verdict(bad, "Does not "+q.goal())
 	if u.undecided() || q.isContradicted(u.letter) {
 		mark = verdict(unknown, "No verdict")
@@ -154,18 +154,18 @@ func (u *setup) moreGPUs() g.Node {
 }
 
 // wouldNotStart gives the engine's reasons, and offers the context or the layout with which it would start.
-func (u *setup) wouldNotStart(q *question) g.Node {
+func (u *setup) wouldNotStart(q *checkedForm) g.Node {
 	offer := u.moreGPUs()
 	if tokens := u.shorterContext(); tokens > 0 {
-		offer = g.Group{offer, setter("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.of(u.letter).name: {strconv.Itoa(tokens)}})}
+		offer = g.Group{offer, setter("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)}})}
 		if u.deployments[0].MemoryShare > 0 {
 			offer = g.Group{offer, hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" + cacheSizeField.label + "” under “More settings”.")}
 		}
 	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
 		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
-	if context := q.get(contextField.of(u.letter)); u.findings.Has("beyond_context") && context != "" {
-		offer = g.Group{offer, setter("The server scales RoPE to this context", url.Values{ropeField.of(u.letter).name: {context}})}
+	if context := q.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
+		offer = g.Group{offer, setter("The server scales RoPE to this context", url.Values{ropeField.forSetup(u.letter).name: {context}})}
 	}
 	reasons := g.Map(u.voids, func(f metrics.Finding) g.Node {
 		if offer != nil && contextField.sets(f.Advice.Key) && f.Advice.Value == "" {
@@ -192,7 +192,7 @@ func tile(class, name, value, unit, remark string) g.Node {
 	return h.Div(h.Class(class), h.Span(g.Text(name)), h.B(g.Text(value), h.I(g.Text(" "+unit))), h.Small(g.Text(remark)))
 }
 
-func (u *setup) capacity(q *question) g.Node {
+func (u *setup) capacity(q *checkedForm) g.Node {
 	const name = "Capacity"
 	switch k := u.knee; {
 	case k == nil && !u.ended():
@@ -216,7 +216,7 @@ func cost(p *study.Point) g.Node {
 }
 
 // memory draws the memory of each pool, and tells the script what the empty fields stand for.
-func (u *setup) memory(q *question) (nodes g.Group) {
+func (u *setup) memory(q *checkedForm) (nodes g.Group) {
 	if u.layout != nil {
 		nodes = append(nodes, hint(u.layout.Layout+" is the smallest layout that holds your requests."))
 	}
@@ -263,14 +263,14 @@ func (u *setup) offerLayout(in *study.Instance) g.Node {
 	set := url.Values{}
 	for key, n := range in.Settings {
 		if f, ok := setupField(key); ok {
-			set.Set(f.of(u.letter).name, strconv.Itoa(n))
+			set.Set(f.forSetup(u.letter).name, strconv.Itoa(n))
 		}
 	}
 	return setter(human.Join(" as ", "Use "+human.Plural(in.GPUs, "GPU"), in.Layout), set)
 }
 
 // shortage says by how much the model is too large, and offers each change with which the server starts.
-func (u *setup) shortage(q *question, s *study.Shortage) g.Node {
+func (u *setup) shortage(q *checkedForm, s *study.Shortage) g.Node {
 	var offers g.Group
 	if s.Layout != nil {
 		offers = append(offers, u.offerLayout(s.Layout))
@@ -282,7 +282,7 @@ func (u *setup) shortage(q *question, s *study.Shortage) g.Node {
 		}
 		value := gjson.ParseBytes(fit.Value).String()
 		text := map[string]string{tpField.name: "Use " + human.Plural(fit.GPUs, "GPU"), weightsField.name: "Use " + value + " weights"}[f.name]
-		offers = append(offers, setter(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.of(u.letter).name: {value}}))
+		offers = append(offers, setter(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.forSetup(u.letter).name: {value}}))
 	}
 	memory := page.MemoryOf(&s.Memory)
 	memory.Excess = s.Excess

@@ -55,7 +55,7 @@ func (c *catalogue) read(ctx context.Context, p *program) error {
 }
 
 // options returns the choices of a field, or nil if its value is typed.
-func (c *catalogue) options(f field) []option { return slices.Concat(f.options, c.choices[f.key]) }
+func (c *catalogue) options(f formField) []option { return slices.Concat(f.options, c.choices[f.key]) }
 
 // modelNamed returns the catalogue's name for a text such as Qwen/Qwen3-32B, or "". It is never a path.
 func (c *catalogue) modelNamed(text string) string {
@@ -118,7 +118,7 @@ func (c *catalogue) modelsLike(text string) []string {
 		return family
 	}
 	near := modelname.NewIndex(c.modelNames(), regexp.MustCompile(`$`)).Nearest(text)
-	return lists.Where(near, func(name string) bool { return strings.Contains(strings.ToLower(text), brand.FindString(name)) })
+	return lists.Filter(near, func(name string) bool { return strings.Contains(strings.ToLower(text), brand.FindString(name)) })
 }
 
 // brand matches the first word of a model's name.

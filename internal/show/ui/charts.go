@@ -44,14 +44,14 @@ func reach(setups []*setup, load float64) (end float64) {
 
 // loadCharts holds what the charts of some setups that ran have in common.
 type loadCharts struct {
-	*question
+	*checkedForm
 	setups []*setup
 	x      page.Axis
 }
 
 // charts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
-func charts(q *question, setups []*setup) g.Node {
-	c := loadCharts{question: q, setups: ran(setups)}
+func charts(q *checkedForm, setups []*setup) g.Node {
+	c := loadCharts{checkedForm: q, setups: ran(setups)}
 	if len(c.setups) == 0 || q.isBatch() {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (c loadCharts) againstLoad(key, title string, m measure) (p page.Plot, atLo
 		}
 	}
 	for _, u := range c.setups {
-		if value := m.of(*u.given()); value != nil {
+		if value := m.of(*u.trialAtUserLoad()); value != nil {
 			atLoad = append(atLoad, *value)
 		}
 	}
@@ -122,8 +122,8 @@ func (c loadCharts) attainment() g.Node {
 	return chart(p, "SLO "+human.Percent(target), notes)
 }
 
-func (c loadCharts) latency(title string, m measure, bound field) g.Node {
-	p, atLoad := c.againstLoad(bound.name, title+", "+c.setups[0].given().Percentile, m)
+func (c loadCharts) latency(title string, m measure, bound formField) g.Node {
+	p, atLoad := c.againstLoad(bound.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, m)
 	p.Y.Unit = "ms"
 	ms := toNumber(c.get(bound))
 	if ms == 0 { // far beyond the capacity, a latency would dwarf those that matter
@@ -150,7 +150,7 @@ func (c loadCharts) cost() g.Node {
 		name := "Setup " + strings.ToUpper(u.letter)
 		if s := u.tradeOff(c.load()); s.Line != nil {
 			p.Series = append(p.Series, s)
-		} else if optional.Or(u.given().USDPerHour, 0) == 0 {
+		} else if optional.Or(u.trialAtUserLoad().USDPerHour, 0) == 0 {
 			missing = append(missing, name+" has no price: enter its “"+priceField.label+"”.")
 		} else if u.ended() {
 			missing = append(missing, name+" has no curve, because this chart shows only loads that meet the SLO.")

@@ -17,14 +17,14 @@ import (
 const slowerBy = "25"
 
 // arguments spells the fields that have a value.
-func (v values) arguments(fields ...field) (args []string) {
+func (v formValues) arguments(fields ...formField) (args []string) {
 	for _, f := range fields {
 		value := v.get(f)
 		if value == "" {
 			continue
 		}
 		if f.name == cachedField.name { // its flag counts the system prompt too
-			value = decimal(toNumber(value) + math.Ceil(1000*v.systemShare())/1000)
+			value = decimal(toNumber(value) + math.Ceil(1000*v.systemPromptPercent())/1000)
 		}
 		args = append(args, f.argument(value))
 	}
@@ -40,10 +40,10 @@ func (c command) withFiles(flag string, files ...upload) command {
 	return c
 }
 
-// server returns a command with the launch line or the files of a setup, and then as [question.withSetup] does.
-func (q *question) server(name, x string, fields ...field) command {
+// server returns a command with the launch line or the files of a setup, and then as [checkedForm.withSetup] does.
+func (q *checkedForm) server(name, x string, fields ...formField) command {
 	c := command{args: []string{name}, line: q.line(x)}
-	for _, file := range describing(q.files[serverSlot.of(x).name]) {
+	for _, file := range describing(q.files[serverSlot.forSetup(x).name]) {
 		if file.kind == scriptFile {
 			c.line = file.script
 			c.files = append(c.files, file)
@@ -58,21 +58,21 @@ func (q *question) server(name, x string, fields ...field) command {
 }
 
 // withSetup adds the model of a setup, its settings that no field holds, and some of its fields.
-func (q *question) withSetup(c command, x string, fields []field) command {
+func (q *checkedForm) withSetup(c command, x string, fields []formField) command {
 	if q.takesModel(x) && q.model != "" {
 		c = c.with(modelField.argument(q.model))
 	} else if q.takesModel(x) {
 		c = c.withFiles("--model=", q.files[modelFile]...)
 	}
-	for _, file := range q.files[settingsSlot.of(x).name] {
+	for _, file := range q.files[settingsSlot.forSetup(x).name] {
 		c.files = append(slices.Clip(c.files), file)
 		for _, m := range file.settings {
-			if q.needsRebuilding() && keys.Within(m.Key, "trace") { // see [question.rebuilding]
+			if q.needsRebuilding() && keys.Within(m.Key, "trace") { // see [checkedForm.rebuilding]
 				continue
 			}
 			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
 			f, hasField := q.fieldOf(x, m.Key)
-			isUntouched := q.get(f) == "" || f.needed && q.get(f) == f.example
+			isUntouched := q.get(f) == "" || f.required && q.get(f) == f.example
 			if !hasField || isUntouched {
 				c = c.with("--set=" + m.Key + "=" + string(m.Value))
 			}
@@ -82,13 +82,13 @@ func (q *question) withSetup(c command, x string, fields []field) command {
 		if f.name == budgetField.name && q.engines[x] == "sglang" {
 			f.key = f.otherKey
 		}
-		c = c.with(q.arguments(f.of(x))...)
+		c = c.with(q.arguments(f.forSetup(x))...)
 	}
 	return c
 }
 
 // withRequests adds the logs, or the lengths of assumed requests.
-func (q *question) withRequests(c command) command {
+func (q *checkedForm) withRequests(c command) command {
 	if q.rebuilt != nil {
 		return c.withFiles("--trace=", q.rebuilt.file)
 	}
@@ -96,7 +96,7 @@ func (q *question) withRequests(c command) command {
 }
 
 // withTraffic adds all but the servers and the kind of load to a command.
-func (q *question) withTraffic(c command, x string) command {
+func (q *checkedForm) withTraffic(c command, x string) command {
 	c = q.withFit(c, x)
 	c = q.withRequests(c)
 	if q.isBatch() {
@@ -109,7 +109,7 @@ func (q *question) withTraffic(c command, x string) command {
 		c = c.with("--arrival=gamma").with(q.arguments(burstsField)...)
 	}
 	var bounds []string
-	for _, f := range []field{ttftField, tpotField} {
+	for _, f := range []formField{ttftField, tpotField} {
 		if ms := q.get(f); ms != "" {
 			bounds = append(bounds, f.name+"<="+ms+"ms")
 		}
@@ -119,7 +119,7 @@ func (q *question) withTraffic(c command, x string) command {
 
 // sweep returns the command for all figures of a setup: the user's load, the highest one, and both on slower servers.
 // A batch has only one run.
-func (q *question) sweep(u *setup) command {
+func (q *checkedForm) sweep(u *setup) command {
 	c := q.server("sweep", u.letter, setupFields...)
 	for _, f := range layoutFields {
 		if u.layout != nil && u.layout.Settings[f.key] > 0 {
@@ -137,7 +137,7 @@ func (q *question) sweep(u *setup) command {
 }
 
 // recommend returns the command that searches for a fleet which keeps some fields of a setup. It lacks the GPUs.
-func (q *question) recommend(x string, kept []field) command {
+func (q *checkedForm) recommend(x string, kept []formField) command {
 	c := q.withTraffic(q.server("recommend", x, kept...), x)
 	if q.isBatch() {
 		return c.with("--arrival=burst")
@@ -146,10 +146,10 @@ func (q *question) recommend(x string, kept []field) command {
 }
 
 // explain returns the command that holds a benchmark or an engine's log against a setup.
-func (q *question) explain(x string, file upload) command {
+func (q *checkedForm) explain(x string, file upload) command {
 	fields := except(setupFields, priceField)
 	if file.kind == engineLog { // it knows its server, so the other fields are changes to try
-		fields = []field{gpuField, workloadField}
+		fields = []formField{gpuField, workloadField}
 	}
 	c := q.server("explain", x, fields...)
 	if file.kind == engineLog && ofKind(c.files, engineLog) != nil {
@@ -162,17 +162,17 @@ func (q *question) explain(x string, file upload) command {
 }
 
 // leftToCorrection spells the empty fields for which a correction stands, because explain takes none.
-func (q *question) leftToCorrection(x string) (args []string) {
+func (q *checkedForm) leftToCorrection(x string) (args []string) {
 	measured := q.files[fittedFile][0]
-	add := func(applies bool, f field, value string) {
+	add := func(applies bool, f formField, value string) {
 		if applies && q.get(f) == "" {
 			args = append(args, f.argument(value))
 		}
 	}
-	add(true, gpuField.of(x), measured.gpu)
+	add(true, gpuField.forSetup(x), measured.gpu)
 	add(!q.described(x) && q.files[modelFile] == nil, modelField, measured.model)
-	add(!q.described(x), tpField.of(x), strconv.Itoa(max(1, measured.server.TensorParallel)))
-	add(!q.described(x), engineField.of(x), measured.server.Backend)
+	add(!q.described(x), tpField.forSetup(x), strconv.Itoa(max(1, measured.server.TensorParallel)))
+	add(!q.described(x), engineField.forSetup(x), measured.server.Backend)
 	return args
 }
 

@@ -29,7 +29,7 @@ func (u *setup) colour() int { return slices.Index(letters, u.letter) + 1 }
 // trials returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it takes the
 // later, which is the longer run.
 func (u *setup) trials(slower bool) ([]study.Point, *study.Knee) {
-	points := lists.Where(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
+	points := lists.Filter(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
 	slices.Reverse(points)
 	slices.SortStableFunc(points, func(a, b study.Point) int { return cmp.Compare(*a.Load, *b.Load) })
 	knee := cmp.Or(u.knee, &study.Knee{})
@@ -63,7 +63,7 @@ func (u *setup) curve(m measure, slower bool, load float64) page.Series {
 	s := page.Series{Colour: u.colour(), Run: u.colour(), Uncertain: slower}
 	points, knee := u.trials(slower)
 	var weights []float64
-	for _, p := range lists.Where(points, m.isKnown) {
+	for _, p := range lists.Filter(points, m.isKnown) {
 		at := [2]float64{*p.Load, *m.of(p)}
 		s.Line = append(s.Line, at)
 		s.Marks = append(s.Marks, u.marks(p, at, knee, load)...)

@@ -14,7 +14,7 @@ import (
 
 // drop puts the files of one drop into a form.
 type drop struct {
-	values
+	formValues
 	server *Server
 	typed  []string // the fields that the user has filled, even if with the value of the example
 	letter string   // the setup that takes a server
@@ -28,7 +28,7 @@ func (s *Server) take(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query := r.URL.Query()
-	d := drop{values: maps.Clone(values(r.PostForm)), server: s, typed: query["typed"], letter: query.Get("card")}
+	d := drop{formValues: maps.Clone(formValues(r.PostForm)), server: s, typed: query["typed"], letter: query.Get("card")}
 	if !slices.Contains(letters, d.letter) {
 		d.letter = d.freeSetup()
 	}
@@ -40,9 +40,9 @@ func (s *Server) take(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	maps.DeleteFunc(d.values, func(name string, now []string) bool { return slices.Equal(now, r.PostForm[name]) })
+	maps.DeleteFunc(d.formValues, func(name string, now []string) bool { return slices.Equal(now, r.PostForm[name]) })
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.values).Encode(), "remark": strings.Join(d.said, "\n")}) // it fails only if the browser has left
+	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.formValues).Encode(), "remark": strings.Join(d.said, "\n")}) // it fails only if the browser has left
 }
 
 func (d *drop) isMissing(id string) bool {
@@ -52,7 +52,9 @@ func (d *drop) isMissing(id string) bool {
 
 // freeSetup returns the setup that waits for a file. Or else it is the first, unless that has a server already.
 func (d *drop) freeSetup() string {
-	inputs := func(x string) []string { return slices.Concat(d.ids(serverSlot.of(x)), d.ids(settingsSlot.of(x))) }
+	inputs := func(x string) []string {
+		return slices.Concat(d.ids(serverSlot.forSetup(x)), d.ids(settingsSlot.forSetup(x)))
+	}
 	for _, x := range d.letters() {
 		if slices.ContainsFunc(inputs(x), d.isMissing) {
 			return x
@@ -64,13 +66,13 @@ func (d *drop) freeSetup() string {
 	return d.nextLetter()
 }
 
-func (d *drop) isExample(f field) bool {
+func (d *drop) isExample(f formField) bool {
 	return d.get(f) == f.example && !slices.Contains(d.typed, f.name)
 }
 
 // clearExamples empties the fields whose values are not the user's.
-func (d *drop) clearExamples(fields ...field) {
-	for _, f := range lists.Where(fields, d.isExample) {
+func (d *drop) clearExamples(fields ...formField) {
+	for _, f := range lists.Filter(fields, d.isExample) {
 		d.set(f, "")
 	}
 }
@@ -94,7 +96,7 @@ func (d *drop) add(to slot, id string, file upload) (isNew bool) {
 		ids = append(ids, id)
 	}
 	d.filled = append(d.filled, to.name)
-	d.set(to.field, strings.Join(ids, ","))
+	d.set(to.formField, strings.Join(ids, ","))
 	return missing < 0
 }
 
@@ -111,22 +113,22 @@ func (d *drop) take(id string, file upload) {
 	case benchmarkFile, logExcerpt:
 		d.add(benchmarkSlot, id, file)
 	case modelFile:
-		if d.isExample(modelField) && d.get(modelSlot.field) == "" {
-			d.clearExamples(tpField.of(letters[0]))
+		if d.isExample(modelField) && d.get(modelSlot.formField) == "" {
+			d.clearExamples(tpField.forSetup(letters[0]))
 		}
 		if d.add(modelSlot, id, file) && !slices.ContainsFunc(d.letters(), d.takesModel) {
-			d.set(renameField.of(letters[0]), "on")
+			d.set(renameField.forSetup(letters[0]), "on")
 		}
 	case fittedFile:
 		if d.add(fittedSlot, id, file) && file.model != "" {
 			d.yieldTo(file)
-			maps.Copy(d.values, d.scopeOf(file))
+			maps.Copy(d.formValues, d.scopeOf(file))
 		}
 	case settingsFile:
 		d.takeSettings(file)
 	default:
-		d.clearSetup(serverSlot.of(d.letter))
-		d.add(serverSlot.of(d.letter), id, file)
+		d.clearSetup(serverSlot.forSetup(d.letter))
+		d.add(serverSlot.forSetup(d.letter), id, file)
 	}
 }
 
@@ -149,9 +151,9 @@ func (d *drop) yieldTo(correction upload) {
 	}
 	d.clearExamples(modelField)
 	for _, x := range d.letters() {
-		d.clearExamples(tpField.of(x), instancesField.of(x))
+		d.clearExamples(tpField.forSetup(x), instancesField.forSetup(x))
 		if gpuNamed(correction.gpu) != gpuField.example {
-			d.clearExamples(gpuField.of(x), priceField.of(x))
+			d.clearExamples(gpuField.forSetup(x), priceField.forSetup(x))
 		}
 	}
 }
@@ -159,24 +161,24 @@ func (d *drop) yieldTo(correction upload) {
 // clearSetup makes room for the first file of a server, unless the setup waits for it. The user's GPU and price stay.
 func (d *drop) clearSetup(to slot) {
 	x := d.letter
-	hasBegun := slices.Contains(d.filled, serverSlot.of(x).name) || slices.Contains(d.filled, settingsSlot.of(x).name)
+	hasBegun := slices.Contains(d.filled, serverSlot.forSetup(x).name) || slices.Contains(d.filled, settingsSlot.forSetup(x).name)
 	if hasBegun || slices.ContainsFunc(d.ids(to), d.isMissing) {
 		return
 	}
 	for _, f := range slices.Concat(setupFields, sourceFields) {
 		if f.name == gpuField.name || f.name == priceField.name {
-			d.clearExamples(f.of(x))
+			d.clearExamples(f.forSetup(x))
 		} else {
-			d.set(f.of(x), "")
+			d.set(f.forSetup(x), "")
 		}
 	}
 }
 
 func (d *drop) takeSettings(file upload) {
-	if slices.Contains(d.filled, settingsSlot.of(d.letter).name) {
+	if slices.Contains(d.filled, settingsSlot.forSetup(d.letter).name) {
 		d.letter = d.nextLetter()
 	}
-	to := settingsSlot.of(d.letter)
+	to := settingsSlot.forSetup(d.letter)
 	if slices.Contains(d.filled, to.name) {
 		d.said = append(d.said, file.name+" is not used, because all setups are taken.")
 		return
@@ -188,7 +190,7 @@ func (d *drop) takeSettings(file upload) {
 	if hasTrace {
 		d.set(axisField, byScale)
 	}
-	if unused := d.server.takeSettings(d.values, d.letter, file); unused != nil {
+	if unused := d.server.takeSettings(d.formValues, d.letter, file); unused != nil {
 		d.said = append(d.said, "The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
 	}
 }

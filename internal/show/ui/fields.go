@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// field is a control of the form, and the only way in which a value reaches a command line.
-type field struct {
+// formField is a control of the form, and the only way in which a value reaches a command line.
+type formField struct {
 	name        string
 	label, unit string
 	help        string
 	example     string // the value with which the page opens
-	needed      bool   // it cannot be empty; other fields then leave the choice to the program
+	required    bool   // it cannot be empty; other fields then leave the choice to the program
 	options     []option
 	takesOthers bool           // any number is allowed besides the options
 	form        *regexp.Regexp // of a typed value; nil for a number
@@ -42,21 +42,21 @@ func listed(values ...string) (options []option) {
 
 var imageSize = regexp.MustCompile(`^\d{1,6}(x\d{1,6})?$`)
 
-var modelField = field{name: "model", label: "Model", example: "llama-3.1-70b", key: "latency.model_name", flag: "model"}
+var modelField = formField{name: "model", label: "Model", example: "llama-3.1-70b", key: "latency.model_name", flag: "model"}
 
 // The fields of assumed traffic, for which a log stands in.
 var (
-	inputField  = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
-	outputField = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
-	spreadField = field{name: "spread", label: "Lengths vary", key: "trace.spread", takesOthers: true,
+	inputField  = formField{name: "input", label: "Prompt", unit: "tokens", example: "1000", required: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
+	outputField = formField{name: "output", label: "Output", unit: "tokens", example: "200", required: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
+	spreadField = formField{name: "spread", label: "Lengths vary", key: "trace.spread", takesOthers: true,
 		options: []option{{value: "", text: "by 100 %", group: "If not set"}, {value: "1.3", text: "by 130 %"}, {value: "1", text: "by 100 %"},
 			{value: "0.6", text: "by 60 %"}, {value: "0.5", text: "by 50 %"}, {value: "0", text: "not at all"}},
 		help: "Their standard deviation, as a share of their mean. Real lengths vary by about 100 %; those of benchmarks are often equal, as are those of a batch unless you choose"}
-	prefixField  = field{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
-	cachedField  = field{name: "cached", label: "Earlier turns", unit: "% of prompt", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
-	pauseField   = field{name: "pause", label: "Think time", unit: "s", example: "30", needed: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
-	contentField = field{name: "content", label: "Prompt content", key: "latency.routing", options: []option{{value: "", text: "real text"}, {value: "random", text: "random tokens"}}, help: "In an MoE model, the random tokens of a benchmark choose other experts than text does"}
-	imageFields  = []field{
+	prefixField  = formField{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
+	cachedField  = formField{name: "cached", label: "Earlier turns", unit: "% of prompt", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
+	pauseField   = formField{name: "pause", label: "Think time", unit: "s", example: "30", required: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
+	contentField = formField{name: "content", label: "Prompt content", key: "latency.routing", options: []option{{value: "", text: "real text"}, {value: "random", text: "random tokens"}}, help: "In an MoE model, the random tokens of a benchmark choose other experts than text does"}
+	imageFields  = []formField{
 		{name: "images", label: "Images per request", key: "trace.images", flag: "images", help: "The images of a request, besides its prompt"},
 		{name: "size", label: "Image size", unit: "px", form: imageSize, key: "trace.image_size", flag: "image-size", help: "Pixels such as 1280x720, or tokens"},
 	}
@@ -64,19 +64,19 @@ var (
 
 // The fields of the load.
 var (
-	loadField = field{name: "load", label: "Your peak load", example: "4", needed: true}
-	axisField = field{name: "axis", label: "Counted as", example: byRate, needed: true, options: []option{
+	loadField = formField{name: "load", label: "Your peak load", example: "4", required: true}
+	axisField = formField{name: "axis", label: "Counted as", example: byRate, required: true, options: []option{
 		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "concurrent requests"}, {value: byUsers, text: "users or agents"},
 		{value: byScale, text: "multiples of a log"}, {value: byBatch, text: "a batch"}}}
-	burstsField = field{name: "bursts", label: "Requests arrive", key: "arrival.cv", flag: "cv", takesOthers: true,
+	burstsField = formField{name: "bursts", label: "Requests arrive", key: "arrival.cv", flag: "cv", takesOthers: true,
 		help:    "The gaps between requests have a coefficient of variation of 1 at random (a Poisson process), 2 in bursts, and 6 in big bursts",
 		options: []option{{value: "", text: "at random"}, {value: "2", text: "in bursts"}, {value: "6", text: "in big bursts"}}}
-	scaleField  = field{name: "scale", label: "Your peak load", unit: "× the log", example: "1", needed: true, key: "arrival.scale"}
-	countField  = field{name: "count", label: "Requests", example: "10000", needed: true, key: "limits.requests", flag: "limit"}
-	copiesField = field{name: "copies", label: "Batch", unit: "× the log", example: "1", needed: true, key: "arrival.scale", flag: "scale"}
+	scaleField  = formField{name: "scale", label: "Your peak load", unit: "× the log", example: "1", required: true, key: "arrival.scale"}
+	countField  = formField{name: "count", label: "Requests", example: "10000", required: true, key: "limits.requests", flag: "limit"}
+	copiesField = formField{name: "copies", label: "Batch", unit: "× the log", example: "1", required: true, key: "arrival.scale", flag: "scale"}
 )
 
-var matchField = field{name: "match", label: "Labels", form: regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`), key: "trace.match", flag: "match", help: `The labels of one service, such as model_name="chat"`}
+var matchField = formField{name: "match", label: "Labels", form: regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`), key: "trace.match", flag: "match", help: `The labels of one service, such as model_name="chat"`}
 
 // logFields say how the logs are read.
 var logFields = append(slices.Clip(columnFields), matchField)
@@ -84,10 +84,10 @@ var logFields = append(slices.Clip(columnFields), matchField)
 const timeColumn = "time"
 
 // columnFields name the columns of a log that its reader does not know.
-var columnFields = []field{columnField(timeColumn, "Column of the arrival time"), columnField("input", "Column of the prompt tokens"), columnField("output", "Column of the output tokens")}
+var columnFields = []formField{columnField(timeColumn, "Column of the arrival time"), columnField("input", "Column of the prompt tokens"), columnField("output", "Column of the output tokens")}
 
-func columnField(column, label string) field {
-	return field{name: "column-" + column, label: label, column: column, key: "trace.column." + column, flag: "column", options: []option{{text: "by its name"}}}
+func columnField(column, label string) formField {
+	return formField{name: "column-" + column, label: label, column: column, key: "trace.column." + column, flag: "column", options: []option{{text: "by its name"}}}
 }
 
 // The kinds of load. All but a batch are flags, which the curves vary.
@@ -101,65 +101,65 @@ const (
 
 // The fields of the SLO.
 var (
-	ttftField     = field{name: "ttft", label: "First token (TTFT)", unit: "ms", example: "2000", key: "sla.ttft_ms", help: "Time to first token: how long a user waits for the answer to begin"}
-	tpotField     = field{name: "tpot", label: "Per token (TPOT)", unit: "ms", example: "50", key: "sla.itl_ms", otherKey: "sla.tpot_ms", help: "Time per output token: how fast the answer then appears"}
-	deadlineField = field{name: "deadline", label: "Deadline", unit: "h", help: "The time in which the whole batch must end"}
-	attainField   = field{name: "attain", label: "Share that must be this fast", example: "95", needed: true, key: "sla.attain", flag: "attain", suffix: "%", options: []option{
+	ttftField     = formField{name: "ttft", label: "First token (TTFT)", unit: "ms", example: "2000", key: "sla.ttft_ms", help: "Time to first token: how long a user waits for the answer to begin"}
+	tpotField     = formField{name: "tpot", label: "Per token (TPOT)", unit: "ms", example: "50", key: "sla.itl_ms", otherKey: "sla.tpot_ms", help: "Time per output token: how fast the answer then appears"}
+	deadlineField = formField{name: "deadline", label: "Deadline", unit: "h", help: "The time in which the whole batch must end"}
+	attainField   = formField{name: "attain", label: "Share that must be this fast", example: "95", required: true, key: "sla.attain", flag: "attain", suffix: "%", options: []option{
 		{value: "50", text: "half of the requests"}, {value: "90", text: "90 % of the requests"}, {value: "95", text: "95 % of the requests"}, {value: "99", text: "99 % of the requests"}}}
 )
 
 // The fields of a setup. Their names in the form begin with its letter, as in a.gpu.
 var (
-	gpuField = field{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
-	tpField  = field{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp",
+	gpuField = formField{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
+	tpField  = formField{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp",
 		options: listed("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
 		help:    "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs. If you leave it empty, the setup gets the smallest layout that holds your requests"}
-	instancesField = field{name: "instances", label: "Replicas", example: "1", key: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
-	priceField     = field{name: "price", label: "$/GPU-hour", example: "2.50", key: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
-	engineField    = field{name: "engine", label: "Engine", key: "engine.backend", flag: "engine", options: listed("")}
-	versionField   = field{name: "version", label: "Version", key: "engine.rules", options: listed(""), help: "The version whose rules and defaults apply. For an older one, take the oldest, and enter its GPU memory utilization"}
-	weightsField   = field{name: "weights", label: "Weights", key: "latency.weights", options: listed("", "bf16", "fp8", "int8", "nvfp4", "mxfp4", "int4"), help: "Quantization; AWQ and GPTQ are int4. The default is the format in which the model is published"}
-	cacheField     = field{name: "kv", label: "KV cache", key: "latency.kv_cache_dtype", options: listed("", "bf16", "fp8"), help: "The number format of the KV cache"}
-	dpField        = field{name: "dp", label: "DP ranks", key: "engine.dp_size", help: "Data-parallel attention: a replica has DP × TP GPUs"}
-	epField        = field{name: "ep", label: "EP ranks", key: "latency.expert_parallel_size", help: "Expert parallelism: the GPUs among which the experts are divided, usually DP × TP"}
-	ppField        = field{name: "pp", label: "PP stages", key: "latency.pipeline_parallel_size", help: "Pipeline parallelism"}
-	contextField   = field{name: "context", label: "Max context", key: "engine.max_model_len", binaryK: true, help: "max_model_len: the most tokens of a prompt and its output"}
-	seqsField      = field{name: "seqs", label: "Max batch", key: "engine.max_num_seqs", help: "max_num_seqs: the most requests that run at once"}
-	budgetField    = field{name: "budget", label: "Token budget", key: "engine.max_num_batched_tokens", otherKey: "engine.sglang.chunked_prefill_size", binaryK: true, help: "max_num_batched_tokens, or SGLang’s chunked_prefill_size: the most tokens of a forward pass"}
-	memoryField    = field{name: "memory", label: "GPU mem. util.", key: "engine.gpu_memory_utilization", help: "GPU memory utilization, such as 0.95: --gpu-memory-utilization, or SGLang’s --mem-fraction-static"}
-	cacheSizeField = field{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, key: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup"}
-	ropeField      = field{name: "rope", label: "Scaled context", key: "latency.max_position_embeddings", binaryK: true, help: "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN"}
-	routerField    = field{name: "router", label: "Router", key: "cluster.router.mode", flag: "router", options: listed(""), help: "How a request finds its replica"}
-	workloadField  = field{name: "workload", label: "Server in the files", form: regexp.MustCompile(`^\w[\w./-]*$`), flag: "workload", help: "The name of a service or workload, if the files hold several"}
+	instancesField = formField{name: "instances", label: "Replicas", example: "1", key: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
+	priceField     = formField{name: "price", label: "$/GPU-hour", example: "2.50", key: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
+	engineField    = formField{name: "engine", label: "Engine", key: "engine.backend", flag: "engine", options: listed("")}
+	versionField   = formField{name: "version", label: "Version", key: "engine.rules", options: listed(""), help: "The version whose rules and defaults apply. For an older one, take the oldest, and enter its GPU memory utilization"}
+	weightsField   = formField{name: "weights", label: "Weights", key: "latency.weights", options: listed("", "bf16", "fp8", "int8", "nvfp4", "mxfp4", "int4"), help: "Quantization; AWQ and GPTQ are int4. The default is the format in which the model is published"}
+	cacheField     = formField{name: "kv", label: "KV cache", key: "latency.kv_cache_dtype", options: listed("", "bf16", "fp8"), help: "The number format of the KV cache"}
+	dpField        = formField{name: "dp", label: "DP ranks", key: "engine.dp_size", help: "Data-parallel attention: a replica has DP × TP GPUs"}
+	epField        = formField{name: "ep", label: "EP ranks", key: "latency.expert_parallel_size", help: "Expert parallelism: the GPUs among which the experts are divided, usually DP × TP"}
+	ppField        = formField{name: "pp", label: "PP stages", key: "latency.pipeline_parallel_size", help: "Pipeline parallelism"}
+	contextField   = formField{name: "context", label: "Max context", key: "engine.max_model_len", binaryK: true, help: "max_model_len: the most tokens of a prompt and its output"}
+	seqsField      = formField{name: "seqs", label: "Max batch", key: "engine.max_num_seqs", help: "max_num_seqs: the most requests that run at once"}
+	budgetField    = formField{name: "budget", label: "Token budget", key: "engine.max_num_batched_tokens", otherKey: "engine.sglang.chunked_prefill_size", binaryK: true, help: "max_num_batched_tokens, or SGLang’s chunked_prefill_size: the most tokens of a forward pass"}
+	memoryField    = formField{name: "memory", label: "GPU mem. util.", key: "engine.gpu_memory_utilization", help: "GPU memory utilization, such as 0.95: --gpu-memory-utilization, or SGLang’s --mem-fraction-static"}
+	cacheSizeField = formField{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, key: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup"}
+	ropeField      = formField{name: "rope", label: "Scaled context", key: "latency.max_position_embeddings", binaryK: true, help: "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN"}
+	routerField    = formField{name: "router", label: "Router", key: "cluster.router.mode", flag: "router", options: listed(""), help: "How a request finds its replica"}
+	workloadField  = formField{name: "workload", label: "Server in the files", form: regexp.MustCompile(`^\w[\w./-]*$`), flag: "workload", help: "The name of a service or workload, if the files hold several"}
 
-	mainFields = []field{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheField, contextField}
-	moreFields = []field{dpField, epField, ppField, seqsField, budgetField, cacheSizeField, ropeField}
+	mainFields = []formField{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheField, contextField}
+	moreFields = []formField{dpField, epField, ppField, seqsField, budgetField, cacheSizeField, ropeField}
 	// layoutFields are those that the smallest layout fills.
-	layoutFields = []field{tpField, ppField, epField}
-	setupFields  = slices.Concat([]field{gpuField}, mainFields, moreFields, []field{routerField, workloadField})
+	layoutFields = []formField{tpField, ppField, epField}
+	setupFields  = slices.Concat([]formField{gpuField}, mainFields, moreFields, []formField{routerField, workloadField})
 
 	// lineField never comes from a URL: it may hold keys, and it names folders that the program reads.
-	lineField = field{name: "line", label: "Launch line", flag: "server-command"}
+	lineField = formField{name: "line", label: "Launch line", flag: "server-command"}
 	// renameField says that the launch line serves the model of modelField, as one with a local path may.
-	renameField = field{name: "rename", label: "It serves the model named under “Model”"}
+	renameField = formField{name: "rename", label: "It serves the model named under “Model”"}
 	// unfittedField keeps the fitted model away from a setup.
-	unfittedField = field{name: "unfitted", label: "Predict without the measured speed"}
+	unfittedField = formField{name: "unfitted", label: "Predict without the measured speed"}
 	// lineIDField stands for the launch line in the address.
-	lineIDField = field{name: "lineid"}
+	lineIDField = formField{name: "lineid"}
 
-	sourceFields = []field{lineField, lineIDField, renameField, unfittedField, serverSlot.field, settingsSlot.field}
+	sourceFields = []formField{lineField, lineIDField, renameField, unfittedField, serverSlot.formField, settingsSlot.formField}
 )
 
 var letters = []string{"a", "b", "c"}
 
-// of returns a field of the setup with a letter.
-func (f field) of(letter string) field {
+// forSetup returns a field of the setup with a letter.
+func (f formField) forSetup(letter string) formField {
 	f.name = letter + "." + f.name
 	return f
 }
 
 // argument spells a value as one word, so that it cannot become a flag of its own.
-func (f field) argument(value string) string {
+func (f formField) argument(value string) string {
 	if f.inGiB {
 		value = strconv.FormatFloat(toNumber(value)*(1<<30), 'f', 0, 64)
 	}
@@ -169,8 +169,8 @@ func (f field) argument(value string) string {
 	return "--" + f.flag + "=" + human.Join("=", f.column, value) + f.suffix
 }
 
-// shown returns the value of a key in the unit of its field.
-func (f field) shown(value string) string {
+// displayValue returns the value of a key in the unit of its field.
+func (f formField) displayValue(value string) string {
 	switch {
 	case f.key == cacheField.key:
 		return strings.TrimSuffix(value, "_e4m3")
@@ -184,32 +184,32 @@ func (f field) shown(value string) string {
 	return value
 }
 
-func (f field) sets(key string) bool { return key != "" && (f.key == key || f.otherKey == key) }
+func (f formField) sets(key string) bool { return key != "" && (f.key == key || f.otherKey == key) }
 
 // hasFlag reports whether a flag, with its dashes, gives this field alone.
-func (f field) hasFlag(flag string) bool {
+func (f formField) hasFlag(flag string) bool {
 	return f.flag != "" && flag == "--"+f.flag && f.column == ""
 }
 
 // isEngineFlag reports whether the engines have the field's flag too.
-func (f field) isEngineFlag() bool { return f.flag == tpField.flag || f.flag == modelField.flag }
+func (f formField) isEngineFlag() bool { return f.flag == tpField.flag || f.flag == modelField.flag }
 
-func (f field) quotedLabel() string { return "“" + f.label + "”" }
+func (f formField) quotedLabel() string { return "“" + f.label + "”" }
 
 // isName reports whether the field takes a name of the catalogue.
-func (f field) isName() bool { return f.key == modelField.key || f.key == gpuField.key }
+func (f formField) isName() bool { return f.key == modelField.key || f.key == gpuField.key }
 
-func includes(fields []field, f field) bool {
-	return slices.ContainsFunc(fields, func(other field) bool { return other.name == f.name })
+func includes(fields []formField, f formField) bool {
+	return slices.ContainsFunc(fields, func(other formField) bool { return other.name == f.name })
 }
 
-func except(fields []field, omitted ...field) []field {
-	return lists.Where(fields, func(f field) bool { return !includes(omitted, f) })
+func except(fields []formField, omitted ...formField) []formField {
+	return lists.Filter(fields, func(f formField) bool { return !includes(omitted, f) })
 }
 
 // setupField returns the field of a setup that sets a key.
-func setupField(key string) (f field, ok bool) {
-	i := slices.IndexFunc(setupFields, func(f field) bool { return f.sets(key) })
+func setupField(key string) (f formField, ok bool) {
+	i := slices.IndexFunc(setupFields, func(f formField) bool { return f.sets(key) })
 	if i < 0 {
 		return f, false
 	}

@@ -20,12 +20,12 @@ import (
 const fittedName = "fitted.json" // in the commands that are shown
 
 // usesFit reports whether there is a fitted model, and a setup takes it.
-func (q *question) usesFit(x string) bool {
-	return q.files[fittedFile] != nil && q.get(unfittedField.of(x)) == ""
+func (q *checkedForm) usesFit(x string) bool {
+	return q.files[fittedFile] != nil && q.get(unfittedField.forSetup(x)) == ""
 }
 
 // withFit adds the fitted model. A setup that does without it still serves the model that it names.
-func (q *question) withFit(c command, x string) command {
+func (q *checkedForm) withFit(c command, x string) command {
 	lacksModel := q.takesModel(x) && q.model == "" && q.files[modelFile] == nil
 	if q.usesFit(x) {
 		return c.withFiles("--fitted=", q.files[fittedFile]...)
@@ -37,21 +37,21 @@ func (q *question) withFit(c command, x string) command {
 
 // scopeOf returns the fields that say which setups take a new fit. One whose description is in doubt may reflect a
 // fault of one machine, so it is not carried to other GPUs.
-func (v values) scopeOf(fitted upload) values {
-	scope := values{}
+func (v formValues) scopeOf(fitted upload) formValues {
+	scope := formValues{}
 	for _, x := range v.letters() {
-		scope.set(unfittedField.of(x), "")
-		gpu, measured := gpuNamed(v.get(gpuField.of(x))), gpuNamed(fitted.gpu)
+		scope.set(unfittedField.forSetup(x), "")
+		gpu, measured := gpuNamed(v.get(gpuField.forSetup(x))), gpuNamed(fitted.gpu)
 		isOther := gpu != "" && measured != "" && gpu != measured
 		if fitted.isDoubted && isOther {
-			scope.set(unfittedField.of(x), "on")
+			scope.set(unfittedField.forSetup(x), "on")
 		}
 	}
 	return scope
 }
 
 // offerFit fits the first setup to benchmarks, and returns the panel that gives the cards that correction.
-func (s *Server) offerFit(ctx context.Context, q *question, benchmarks []upload, loads []measuredLoad) g.Node {
+func (s *Server) offerFit(ctx context.Context, q *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
 	const title = "The predictions below do not use your measurement yet"
 	x := letters[0]
 	c := q.server("fit", x, except(setupFields, priceField)...).withFiles("", benchmarks...)
@@ -66,7 +66,7 @@ func (s *Server) offerFit(ctx context.Context, q *question, benchmarks []upload,
 		s.uploads.put(id, file, leastUploadBytes)
 	}
 	set := q.scopeOf(file)
-	set.set(fittedSlot.field, id)
+	set.set(fittedSlot.formField, id)
 	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
 	if filled := q.completeTraffic(set, loads); filled != nil {
 		text += " Your traffic has the benchmark’s mean lengths, so this also takes " + page.ListOf(filled) + " from the benchmark."
@@ -76,14 +76,14 @@ func (s *Server) offerFit(ctx context.Context, q *question, benchmarks []upload,
 
 // completeTraffic adds to set what a benchmark knows of the fields that the user has left open, and returns their labels.
 // Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
-func (q *question) completeTraffic(set values, loads []measuredLoad) (labels []string) {
+func (q *checkedForm) completeTraffic(set formValues, loads []measuredLoad) (labels []string) {
 	for _, l := range loads {
 		measured := l.fields(q.axis())
-		isNear := func(f field) bool { return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1 }
+		isNear := func(f formField) bool { return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1 }
 		if !isNear(inputField) || !isNear(outputField) {
 			continue
 		}
-		for _, f := range []field{spreadField, burstsField, prefixField, contentField} {
+		for _, f := range []formField{spreadField, burstsField, prefixField, contentField} {
 			isOpen := q.get(f) == "" && (f.name != prefixField.name || q.get(cachedField) == "")
 			if isOpen && includes(q.trafficFields(), f) && measured.get(f) != "" {
 				set.set(f, measured.get(f))

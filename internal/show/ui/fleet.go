@@ -30,8 +30,8 @@ func banner(title string, content, actions g.Node, commands ...command) g.Node {
 func paragraph(text string) g.Node { return g.If(text != "", h.P(g.Text(text))) }
 
 // fleet searches for the cheapest fleet, and counts the trials as they end.
-func (s *Server) fleet(ctx context.Context, q *question, send func(parts)) {
-	send(parts{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
+func (s *Server) fleet(ctx context.Context, q *checkedForm, send func(domUpdates)) {
+	send(domUpdates{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
 		g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))})})
 	var cards []*setup
 	for _, x := range q.letters() {
@@ -41,10 +41,10 @@ func (s *Server) fleet(ctx context.Context, q *question, send func(parts)) {
 		return
 	}
 	if f, why := q.neededToSearch(cards); why != "" {
-		send(parts{"fleet": banner("The search needs one more value", paragraph(why), goTo(f))})
+		send(domUpdates{"fleet": banner("The search needs one more value", paragraph(why), goTo(f))})
 		return
 	}
-	o := outcome{question: q, cards: cards}
+	o := outcome{checkedForm: q, cards: cards}
 	for _, one := range q.searches(cards) {
 		best, least := "", math.Inf(1)
 		if u := o.best(); u != nil {
@@ -57,17 +57,17 @@ func (s *Server) fleet(ctx context.Context, q *question, send func(parts)) {
 		}
 		o.searches = append(o.searches, one)
 		so := soFar{letter: one.letter, known: best, least: least}
-		s.search(ctx, one, func(e study.Event) { send(parts{"trials": so.after(e)}) })
+		s.search(ctx, one, func(e study.Event) { send(domUpdates{"trials": so.after(e)}) })
 		if one.hasWinner() {
 			o.winners = append(o.winners, s.confirm(ctx, one))
 		}
 	}
-	send(parts{"fleet": s.cheapest(&o)})
+	send(domUpdates{"fleet": s.cheapest(&o)})
 }
 
 // neededToSearch returns an empty field without which no fleet is the cheapest, and the reason.
-func (q *question) neededToSearch(cards []*setup) (f field, why string) {
-	hasSettings := func(x string) bool { return q.files[settingsSlot.of(x).name] != nil } // which may bound the whole time
+func (q *checkedForm) neededToSearch(cards []*setup) (f formField, why string) {
+	hasSettings := func(x string) bool { return q.files[settingsSlot.forSetup(x).name] != nil } // which may bound the whole time
 	if !q.isBatch() && q.get(ttftField) == "" && !slices.ContainsFunc(q.letters(), hasSettings) {
 		return ttftField, "Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
@@ -84,11 +84,11 @@ func (q *question) neededToSearch(cards []*setup) (f field, why string) {
 	prices := q.prices(cards)
 	for _, u := range cards {
 		if u.gpu(q) == "" {
-			return gpuField.of(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no GPU."
+			return gpuField.forSetup(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no GPU."
 		}
 		isCompared := len(prices) > 1 || prices[u.gpu(q)] != ""
-		if isCompared && q.get(priceField.of(u.letter)) == "" {
-			return priceField.of(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no price to compare."
+		if isCompared && q.get(priceField.forSetup(u.letter)) == "" {
+			return priceField.forSetup(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no price to compare."
 		}
 	}
 	return f, ""
@@ -96,7 +96,7 @@ func (q *question) neededToSearch(cards []*setup) (f field, why string) {
 
 // outcome holds all fleets from which the cheapest is chosen.
 type outcome struct {
-	*question
+	*checkedForm
 	cards    []*setup
 	searches []*search
 	winners  []*winner
@@ -131,14 +131,14 @@ func (o *outcome) scope() string {
 	for _, x := range o.skipped {
 		text += " Setup " + x + " needed no search, because one of its GPUs costs more than this fleet."
 	}
-	if slices.ContainsFunc(o.letters(), func(x string) bool { return o.get(cacheSizeField.of(x)) != "" }) {
+	if slices.ContainsFunc(o.letters(), func(x string) bool { return o.get(cacheSizeField.forSetup(x)) != "" }) {
 		text += " Your KV cache size applies only to its own layout; that of other layouts is estimated."
 	}
 	return text
 }
 
-func (q *question) routerScope(u *setup) string {
-	if router := q.get(routerField.of(u.letter)); router != "" {
+func (q *checkedForm) routerScope(u *setup) string {
+	if router := q.get(routerField.forSetup(u.letter)); router != "" {
 		return "keeps the router " + router
 	}
 	return "keeps the router of the files, unless they hold a lone compose server; fill “" + routerField.label + "” to search with another"
@@ -147,7 +147,7 @@ func (q *question) routerScope(u *setup) string {
 func size(f *study.Fleet) string { return sizeOf(f.GPUs, f.USDPerHour, f.Job) }
 
 func (u *setup) size() string {
-	p := u.given()
+	p := u.trialAtUserLoad()
 	return sizeOf(*p.GPUs, p.USDPerHour, p.Job)
 }
 
@@ -299,7 +299,7 @@ func (s *Server) otherRouter(o *outcome, one *search, answer float64) (offer g.N
 }
 
 // use returns the button that puts a fleet into a free card, or else into the last.
-func (q *question) use(text string, card values, attributes ...g.Node) g.Node {
+func (q *checkedForm) use(text string, card formValues, attributes ...g.Node) g.Node {
 	x := q.nextLetter()
 	if slices.Contains(q.letters(), x) {
 		text += " in place of " + strings.ToUpper(x)

@@ -63,7 +63,7 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 	} {
 		s := open(t, searching("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
 		s.post("/fleet", c.form...)
-		searches := lists.Where(s.taken(), func(c call) bool { return c.args[0] == "recommend" })
+		searches := lists.Filter(s.taken(), func(c call) bool { return c.args[0] == "recommend" })
 		if !slices.EqualFunc(searches, c.want, func(c call, want string) bool { return regexp.MustCompile(want).MatchString(strings.Join(c.args, " ")) }) {
 			t.Errorf("%q: ran %q", c.form, searches)
 		}

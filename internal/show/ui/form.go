@@ -13,13 +13,13 @@ import (
 
 // form draws the controls with the values of a URL.
 type form struct {
-	values
+	formValues
 	catalogue *catalogue
 }
 
 // document is the form, and empty places for the results. Anyone on this machine can fetch it, so it
 // holds neither the token nor an id.
-func (s *Server) document(v values) g.Node {
+func (s *Server) document(v formValues) g.Node {
 	f := form{v, &s.catalogue}
 	style := func(name string) g.Node { return h.Link(h.Rel("stylesheet"), h.Href("assets/"+name)) }
 	return h.Doctype(h.HTML(h.Lang("en"),
@@ -54,8 +54,8 @@ func (f form) traffic() g.Node {
 		h.Div(h.ID("columns"), f.grid(columnFields, "")),
 		h.Div(h.ID("labels"), f.control(matchField, "")),
 		f.workloads(),
-		h.Div(h.ID("amount"), f.grid([]field{loadField, scaleField, countField, copiesField, axisField}, "")),
-		f.grid([]field{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
+		h.Div(h.ID("amount"), f.grid([]formField{loadField, scaleField, countField, copiesField, axisField}, "")),
+		f.grid([]formField{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
 		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Concurrent requests are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
 		h.Div(h.Data("when", "log-users"), h.Hidden(""), hint("Each user or agent repeats the tasks of the log, with their pauses.")),
 		h.Details(f.when(imageFields[0]), h.Summary(g.Text("Images and random tokens")), f.grid(imageFields, ""), f.control(contentField, "")),
@@ -69,16 +69,16 @@ func (f form) traffic() g.Node {
 }
 
 func (f form) slo() g.Node {
-	return section("Speed target (SLO)", f.grid([]field{ttftField, tpotField, deadlineField}, ""), f.control(attainField, ""),
+	return section("Speed target (SLO)", f.grid([]formField{ttftField, tpotField, deadlineField}, ""), f.control(attainField, ""),
 		h.Div(f.when(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
 }
 
 // when tells the script to which kinds of load a field applies, each without or with a log.
-func (f form) when(one field) g.Node {
+func (f form) when(one formField) g.Node {
 	var kinds []string
 	for _, axis := range axisField.options {
 		for _, log := range []string{"", "log"} {
-			if includes(values{axisField.name: {axis.value}, logSlot.name: {log}}.trafficFields(), one) {
+			if includes(formValues{axisField.name: {axis.value}, logSlot.name: {log}}.trafficFields(), one) {
 				kinds = append(kinds, human.Join("-", log, axis.value))
 			}
 		}
@@ -92,42 +92,42 @@ func (f form) card(x string) g.Node {
 		h.Div(h.Class("controls"),
 			h.Div(h.Class("top"), chip(x), f.gpu(x),
 				g.If(x != letters[0], button("×", h.Class("remove"), h.Aria("label", "Remove "+name)))),
-			serverSlot.of(x).place(), settingsSlot.of(x).place(), h.Input(h.Type("hidden"), h.Name(lineIDField.of(x).name)),
+			serverSlot.forSetup(x).place(), settingsSlot.forSetup(x).place(), h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(x).name)),
 			f.grid(slices.Insert(slices.Clone(mainFields), 2, routerField), x),
 			h.Div(h.Class("folds"),
 				h.Details(h.Summary(g.Text("More settings")), f.grid(moreFields, x), h.Div(h.Class("lined"), f.control(workloadField, x))),
 				h.Details(h.Summary(g.Text(lineField.label)),
-					h.Textarea(h.Name(lineField.of(x).name), h.Rows("3"), h.Aria("label", lineField.label), h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …")))),
+					h.Textarea(h.Name(lineField.forSetup(x).name), h.Rows("3"), h.Aria("label", lineField.label), h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …")))),
 			h.Div(h.Class("lined"), hint("Grey values come from the launch line or the files, or else are defaults of the version shown. A value that you enter overrides them."),
-				h.Label(h.Class("tick"), h.Input(h.Type("checkbox"), h.Name(renameField.of(x).name)), g.Text(renameField.label))),
-			h.Label(h.Class("tick unfitted"), h.Input(h.Type("checkbox"), h.Name(unfittedField.of(x).name)), g.Text(unfittedField.label))),
+				h.Label(h.Class("tick"), h.Input(h.Type("checkbox"), h.Name(renameField.forSetup(x).name)), g.Text(renameField.label))),
+			h.Label(h.Class("tick unfitted"), h.Input(h.Type("checkbox"), h.Name(unfittedField.forSetup(x).name)), g.Text(unfittedField.label))),
 		h.Div(h.ID("result-"+x), h.Class("result")))
 }
 
 // gpu draws a field for any name of a GPU, and beside it the list of all.
 func (f form) gpu(x string) g.Node {
-	one := gpuField.of(x)
+	one := gpuField.forSetup(x)
 	return g.Group{
 		h.Input(h.Name(one.name), h.Aria("label", one.label), h.Value(f.get(one)), h.Data("example", one.example)),
 		h.Select(h.Data("fills", one.name), h.Aria("label", "All GPUs"), menu(slices.Concat([]option{{text: "All GPUs"}}, f.catalogue.options(one)), "")),
 	}
 }
 
-func (f form) grid(fields []field, x string) g.Node {
-	return h.Div(h.Class("fields"), g.Map(fields, func(one field) g.Node { return f.control(one, x) }))
+func (f form) grid(fields []formField, x string) g.Node {
+	return h.Div(h.Class("fields"), g.Map(fields, func(one formField) g.Node { return f.control(one, x) }))
 }
 
 // control draws a field, which belongs to the setup x unless that is "".
-func (f form) control(one field, x string) g.Node {
+func (f form) control(one formField, x string) g.Node {
 	options := f.catalogue.options(one)
 	isOfTraffic := x == "" && one.key != gpuField.key && one.key != priceField.key
 	if x != "" {
-		one = one.of(x)
+		one = one.forSetup(x)
 	}
 	value := f.get(one)
 	common := g.Group{h.Name(one.name), g.If(one.example != "", h.Data("example", one.example)), g.If(one.column != "", h.ID(one.name))}
 	empty := cmp.Or(map[string]string{"%": "0"}[one.suffix], "none")
-	input := h.Input(common, h.Value(value), g.If(one.form == nil, g.Attr("inputmode", "decimal")), g.If(!one.needed, h.Placeholder(empty)))
+	input := h.Input(common, h.Value(value), g.If(one.form == nil, g.Attr("inputmode", "decimal")), g.If(!one.required, h.Placeholder(empty)))
 	if options != nil {
 		if x != "" && options[0].value == "" { // the script labels it with the value in use, which the menu also offers
 			options[0].group = "If not set"

@@ -16,8 +16,8 @@ import (
 )
 
 // refused answers a form that gives no command. The old results stay dimmed, unless an input is missing.
-func (s *Server) refused(v values, r *refusal) parts {
-	p := parts{"headline": statement(cmp.Or(r.title, "Check your entry"), r.Message, faulty(r.field)), "about": nil}
+func (s *Server) refused(v formValues, r *commandError) domUpdates {
+	p := domUpdates{"headline": statement(cmp.Or(r.title, "Check your entry"), r.Message, faulty(r.field)), "about": nil}
 	if r.title != "" {
 		for _, id := range []string{"result-a", "result-b", "result-c", "explained", "charts", "commands"} {
 			p[id] = nil
@@ -45,7 +45,7 @@ func leader(setups []*setup) (lead *setup, byPrice bool) {
 	if len(meeting) == 0 {
 		return append(setups, nil)[0], false
 	}
-	byPrice = !slices.ContainsFunc(meeting, func(u *setup) bool { return u.given().USDPerHour == nil })
+	byPrice = !slices.ContainsFunc(meeting, func(u *setup) bool { return u.trialAtUserLoad().USDPerHour == nil })
 	cost := func(u *setup) float64 {
 		usd, size := u.cost()
 		if byPrice {
@@ -63,7 +63,7 @@ func leader(setups []*setup) (lead *setup, byPrice bool) {
 }
 
 // headline is the answer in one sentence, and what it rests on.
-func headline(q *question, setups []*setup) g.Node {
+func headline(q *checkedForm, setups []*setup) g.Node {
 	u, byPrice := leader(setups)
 	if u == nil {
 		return nothingRuns(q, setups)
@@ -74,10 +74,10 @@ func headline(q *question, setups []*setup) g.Node {
 		}
 		return statement("Your benchmark contradicts the prediction for setup A", "The panel below says how. Give setup A the settings of the server that you measured, or remove the benchmark.")
 	}
-	p := u.given()
+	p := u.trialAtUserLoad()
 	fleet := fmt.Sprintf("Setup %s (%s × %s)", strings.ToUpper(u.letter), figure(*p.GPUs), strings.ToUpper(u.gpu(q)))
 	load := q.loadText(q.load())
-	model := human.Join(" in ", q.modelOf(u.letter, u.deployments[0].Model), q.get(weightsField.of(u.letter)))
+	model := human.Join(" in ", q.modelOf(u.letter, u.deployments[0].Model), q.get(weightsField.forSetup(u.letter)))
 	basis := "Simulated for " + model + ", not measured."
 	if fitted := q.files[fittedFile]; q.usesFit(u.letter) && !u.findings.Has("fit_not_applied") {
 		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
@@ -119,14 +119,14 @@ func priceText(usdPerHour *float64, job *study.Job) string {
 }
 
 // modelOf returns the user's name for the model of a setup. The program gives all models of one shape the same.
-func (q *question) modelOf(x, simulated string) string {
+func (q *checkedForm) modelOf(x, simulated string) string {
 	if q.takesModel(x) {
 		return cmp.Or(q.model, simulated)
 	}
 	return simulated
 }
 
-func nothingRuns(q *question, setups []*setup) g.Node {
+func nothingRuns(q *checkedForm, setups []*setup) g.Node {
 	u := setups[0]
 	r := u.refusal
 	switch {

@@ -17,51 +17,53 @@ import (
 
 // slot is a hidden field that holds the ids of uploads, separated by commas.
 type slot struct {
-	field
+	formField
 	kinds  []string
 	single bool
 }
 
 var (
-	logSlot       = slot{field: field{name: logFile, label: "Log"}, kinds: []string{logFile, engineLog, logExcerpt}}
-	benchmarkSlot = slot{field: field{name: benchmarkFile, label: "Measured"}, kinds: []string{benchmarkFile, logExcerpt}}
-	fittedSlot    = slot{field: field{name: fittedFile, label: "Measured speed"}, kinds: []string{fittedFile}, single: true}
-	modelSlot     = slot{field: field{name: modelFile, label: "Model"}, kinds: []string{modelFile}, single: true}
+	logSlot       = slot{formField: formField{name: logFile, label: "Log"}, kinds: []string{logFile, engineLog, logExcerpt}}
+	benchmarkSlot = slot{formField: formField{name: benchmarkFile, label: "Measured"}, kinds: []string{benchmarkFile, logExcerpt}}
+	fittedSlot    = slot{formField: formField{name: fittedFile, label: "Measured speed"}, kinds: []string{fittedFile}, single: true}
+	modelSlot     = slot{formField: formField{name: modelFile, label: "Model"}, kinds: []string{modelFile}, single: true}
 
 	// Each setup has these.
-	serverSlot   = slot{field: field{name: "files", label: "Server"}, kinds: []string{deploymentFile, engineLog, scriptFile}}
-	settingsSlot = slot{field: field{name: "settings", label: "Settings"}, kinds: []string{settingsFile, fleetSettings}, single: true}
+	serverSlot   = slot{formField: formField{name: "files", label: "Server"}, kinds: []string{deploymentFile, engineLog, scriptFile}}
+	settingsSlot = slot{formField: formField{name: "settings", label: "Settings"}, kinds: []string{settingsFile, fleetSettings}, single: true}
 )
 
-func (s slot) of(letter string) slot {
-	s.field = s.field.of(letter)
+func (s slot) forSetup(letter string) slot {
+	s.formField = s.formField.forSetup(letter)
 	return s
 }
 
-func (v values) slots() []slot {
+func (v formValues) slots() []slot {
 	all := []slot{logSlot, benchmarkSlot, fittedSlot, modelSlot}
 	for _, x := range v.letters() {
-		all = append(all, serverSlot.of(x), settingsSlot.of(x))
+		all = append(all, serverSlot.forSetup(x), settingsSlot.forSetup(x))
 	}
 	return all
 }
 
-func (v values) ids(s slot) []string {
-	return strings.FieldsFunc(v.get(s.field), func(c rune) bool { return c == ',' })
+func (v formValues) ids(s slot) []string {
+	return strings.FieldsFunc(v.get(s.formField), func(c rune) bool { return c == ',' })
 }
 
 // described reports whether a setup has a launch line or the files of a server.
-func (v values) described(x string) bool { return v.line(x) != "" || len(v.ids(serverSlot.of(x))) > 0 }
+func (v formValues) described(x string) bool {
+	return v.line(x) != "" || len(v.ids(serverSlot.forSetup(x))) > 0
+}
 
 // ask returns the refusal of a form that lacks an input.
-func ask(field, format string, args ...any) *refusal {
+func ask(field, format string, args ...any) *commandError {
 	r := refuse(field, format, args...)
 	r.title = "An input is missing"
 	return r
 }
 
 // readFiles finds the uploads of a form. The example never stands in for one that is missing.
-func (s *Server) readFiles(q *question) *refusal {
+func (s *Server) readFiles(q *checkedForm) *commandError {
 	for _, one := range q.slots() {
 		for _, id := range q.ids(one) {
 			file, ok := s.uploads.get(id)
@@ -77,45 +79,47 @@ func (s *Server) readFiles(q *question) *refusal {
 	}
 	for _, x := range q.letters() {
 		if q.lacksLine(x) {
-			return ask(lineField.of(x).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(x))
+			return ask(lineField.forSetup(x).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(x))
 		}
-		if files := q.files[serverSlot.of(x).name]; files != nil && q.line(x) != "" {
-			return refuse(lineField.of(x).name, "%s and a launch line both describe setup %s. Remove one.", files[0].name, strings.ToUpper(x))
+		if files := q.files[serverSlot.forSetup(x).name]; files != nil && q.line(x) != "" {
+			return refuse(lineField.forSetup(x).name, "%s and a launch line both describe setup %s. Remove one.", files[0].name, strings.ToUpper(x))
 		}
 	}
 	return nil
 }
 
-func (v values) lacksLine(x string) bool { return v.get(lineIDField.of(x)) != "" && v.line(x) == "" }
+func (v formValues) lacksLine(x string) bool {
+	return v.get(lineIDField.forSetup(x)) != "" && v.line(x) == ""
+}
 
 // describing returns those of a setup's files that describe its server. An engine's log does so only if it is the
 // first of several logs, or alone.
 func describing(files []upload) []upload {
-	if others := lists.Where(files, func(u upload) bool { return u.kind != engineLog }); others != nil {
+	if others := lists.Filter(files, func(u upload) bool { return u.kind != engineLog }); others != nil {
 		return others
 	}
 	return files[:min(1, len(files))]
 }
 
 func ofKind(files []upload, kind string) []upload {
-	return lists.Where(files, func(u upload) bool { return u.kind == kind })
+	return lists.Filter(files, func(u upload) bool { return u.kind == kind })
 }
 
 // inputs draws the uploads of a form, and the lists of the columns that its logs have.
-func (s *Server) inputs(v values) parts {
-	p := parts{}
+func (s *Server) inputs(v formValues) domUpdates {
+	p := domUpdates{}
 	var columns []string
 	for _, one := range v.slots() {
 		var chips g.Group
 		for _, id := range v.ids(one) {
 			file, _ := s.uploads.get(id)
-			columns = append(columns, lists.Where(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
+			columns = append(columns, lists.Filter(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
 			chips = append(chips, fileChip(one.label, file.name, v.without(one, id)), g.If(file.hasLabels, h.Span(h.Hidden(""), h.Class("labelled"))))
 		}
 		p["file-"+one.name] = chips
 	}
-	for _, x := range lists.Where(v.letters(), v.lacksLine) {
-		p["file-"+serverSlot.of(x).name] = fileChip(lineField.label, "", url.Values{lineIDField.of(x).name: {""}})
+	for _, x := range lists.Filter(v.letters(), v.lacksLine) {
+		p["file-"+serverSlot.forSetup(x).name] = fileChip(lineField.label, "", url.Values{lineIDField.forSetup(x).name: {""}})
 	}
 	for _, f := range columnFields {
 		p[f.name] = menu(slices.Concat(f.options, listed(columns...)), v.get(f))
@@ -124,12 +128,12 @@ func (s *Server) inputs(v values) parts {
 }
 
 // without returns the changes that remove an upload.
-func (v values) without(one slot, id string) url.Values {
+func (v formValues) without(one slot, id string) url.Values {
 	rest := slices.DeleteFunc(v.ids(one), func(other string) bool { return other == id })
 	set := url.Values{one.name: {strings.Join(rest, ",")}}
 	if one.name == modelSlot.name && len(rest) == 0 { // or the example would take its place
 		for _, x := range v.letters() {
-			set.Set(renameField.of(x).name, "")
+			set.Set(renameField.forSetup(x).name, "")
 		}
 	}
 	if one.name != logSlot.name || len(rest) > 0 {

@@ -162,7 +162,7 @@ func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) 
 		u.columns, u.unknown = unknownColumns(u.path)
 		u.untimed = slices.Contains(u.unknown, timeColumn)
 		if u.columns == nil {
-			return errors.New(values{}.errorText(letters[0], asRefusal(err)))
+			return errors.New(formValues{}.errorText(letters[0], asRefusal(err)))
 		}
 	}
 	return nil

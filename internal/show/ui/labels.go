@@ -10,7 +10,7 @@ import (
 )
 
 // fieldsByName finds a field by what the program calls it, such as "engine.backend", "--engine" or "--vary rate".
-type fieldsByName map[string]field
+type fieldsByName map[string]formField
 
 const (
 	quotedPattern = `"(?:[^"\\]|\\.)*"`
@@ -27,7 +27,7 @@ var (
 )
 
 // namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
-func (v values) namedFields(x string) fieldsByName {
+func (v formValues) namedFields(x string) fieldsByName {
 	fields := fieldsByName{"--" + v.axis(): v.loadField(), "--vary " + v.axis(): v.loadField()}
 	for _, f := range append(v.fieldsOf(x), lineField) {
 		fields[f.key] = f
@@ -41,7 +41,7 @@ func (v values) namedFields(x string) fieldsByName {
 
 // forgetKeys suits a message about a configuration file, in which the user writes keys.
 func (fields fieldsByName) forgetKeys() {
-	maps.DeleteFunc(fields, func(name string, _ field) bool { return !strings.HasPrefix(name, "--") })
+	maps.DeleteFunc(fields, func(name string, _ formField) bool { return !strings.HasPrefix(name, "--") })
 }
 
 // inOwnWords returns a finding or an error without its advice for the command line, and with labels for its settings.
@@ -57,7 +57,7 @@ func (fields fieldsByName) label(mention string) string {
 
 	switch f, hasField := fields[name]; {
 	case hasField:
-		return human.Join(" ", f.quotedLabel(), f.shown(value))
+		return human.Join(" ", f.quotedLabel(), f.displayValue(value))
 	case setsKey && value != "":
 		return "“" + name + ": " + value + "” in a configuration file"
 	case name == "--deployment":

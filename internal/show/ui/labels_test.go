@@ -41,12 +41,12 @@ func TestARefusedTrialLosesItsAdvice(t *testing.T) {
 	point := &study.Point{Reason: "--vary rate is too high. Add --rows plain. Lower it", ReasonAdvice: advice.On("", "Add --rows plain")}
 
 	var html strings.Builder
-	check(t, (&question{}).refusedTrial("a", point).Render(&html))
+	check(t, (&checkedForm{}).refusedTrial("a", point).Render(&html))
 	wantIn(t, html.String(), "“Your peak load” is too high. Lower it")
 }
 
 func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
-	form := values{lineField.of("b").name: {"vllm serve M --tp 3"}}
+	form := formValues{lineField.forSetup("b").name: {"vllm serve M --tp 3"}}
 	for letter, want := range map[string]string{"a": "“Tensor parallel” is odd", "b": "--tp is odd"} {
 		if got := form.namedFields(letter).inOwnWords("--tp is odd", advice.Advice{}); got != want {
 			t.Errorf("setup %s: got %q, want %q", letter, got, want)

@@ -18,7 +18,7 @@ var (
 )
 
 // plainNumber returns a text such as 8k, 1,500 or 2s as a number in the field's unit. A decimal comma is refused.
-func (f field) plainNumber(text string) (plain string, ok bool) {
+func (f formField) plainNumber(text string) (plain string, ok bool) {
 	m := withUnit.FindStringSubmatch(text)
 	if m == nil {
 		return "", false

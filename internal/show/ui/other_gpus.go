@@ -10,29 +10,29 @@ import (
 )
 
 // otherGPU holds the fields of a GPU type that the search for a fleet tries besides those of the setups.
-type otherGPU struct{ gpu, price field }
+type otherGPU struct{ gpu, price formField }
 
 var otherGPUs = []otherGPU{otherGPUAt(1), otherGPUAt(2), otherGPUAt(3), otherGPUAt(4)}
 
 func otherGPUAt(row int) otherGPU {
 	name := fmt.Sprint("other", row)
 	return otherGPU{
-		gpu:   field{name: name, label: "Also try", key: gpuField.key, options: []option{{text: "choose…"}}},
-		price: field{name: name + "-price", label: priceField.label, key: priceField.key},
+		gpu:   formField{name: name, label: "Also try", key: gpuField.key, options: []option{{text: "choose…"}}},
+		price: formField{name: name + "-price", label: priceField.label, key: priceField.key},
 	}
 }
 
 // others returns the rows that the user has begun to fill.
-func (v values) others() []otherGPU {
-	return lists.Where(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
+func (v formValues) others() []otherGPU {
+	return lists.Filter(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
 }
 
 // onGPU returns the question with a setup moved to another GPU type, to which a correction in doubt is not carried.
-func (q *question) onGPU(x, gpu string) *question {
+func (q *checkedForm) onGPU(x, gpu string) *checkedForm {
 	moved := q.unsearched(x)
-	moved.set(gpuField.of(x), gpu)
+	moved.set(gpuField.forSetup(x), gpu)
 	if q.usesFit(x) {
-		moved.set(unfittedField.of(x), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.of(x)))
+		moved.set(unfittedField.forSetup(x), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.forSetup(x)))
 	}
 	return moved
 }
@@ -41,5 +41,5 @@ func (q *question) onGPU(x, gpu string) *question {
 func (f form) otherGPUs() g.Node {
 	return section("Search for the cheapest fleet",
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
-		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.grid([]field{other.gpu, other.price}, "") })))
+		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.grid([]formField{other.gpu, other.price}, "") })))
 }

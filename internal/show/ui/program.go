@@ -89,23 +89,23 @@ func (c command) named(text []byte) []byte {
 	return text
 }
 
-// refusal is the error of a command that gave no result, or of a form that gave no command.
-type refusal struct {
+// commandError is the error of a command that gave no result, or of a form that gave no command.
+type commandError struct {
 	study.Failure
 	field string // the field at fault, if the page itself has refused it
 	title string // of the headline, if the entry is not wrong
 }
 
-func (r *refusal) Error() string { return r.Message }
+func (r *commandError) Error() string { return r.Message }
 
 // refuse returns the refusal of a field.
-func refuse(field, format string, args ...any) *refusal {
-	return &refusal{Failure: study.Failure{Message: fmt.Sprintf(format, args...)}, field: field}
+func refuse(field, format string, args ...any) *commandError {
+	return &commandError{Failure: study.Failure{Message: fmt.Sprintf(format, args...)}, field: field}
 }
 
 // asRefusal returns any error as a refusal.
-func asRefusal(err error) *refusal {
-	if r, ok := errors.AsType[*refusal](err); ok {
+func asRefusal(err error) *commandError {
+	if r, ok := errors.AsType[*commandError](err); ok {
 		return r
 	}
 	return refuse("", "%v", err)
@@ -163,7 +163,7 @@ func (p *program) output(ctx context.Context, c command, each func(study.Event))
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case gjson.GetBytes(text, "schema").Str == study.FailureSchema:
-		var r refusal
+		var r commandError
 		return nil, cmp.Or(json.Unmarshal(text, &r.Failure), error(&r))
 	case err != nil && !answersNo:
 		return nil, errors.New(cmp.Or(strings.TrimSpace(string(stderr.text)), err.Error()))

@@ -13,48 +13,50 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// values are those of a form or a URL.
-type values url.Values
+// formValues are those of a form or a URL.
+type formValues url.Values
 
 // get returns the value of a field, or that of the example if the field is missing.
-func (v values) get(f field) string {
+func (v formValues) get(f formField) string {
 	if given := v[f.name]; given != nil {
 		return strings.TrimSpace(given[0])
 	}
 	return f.example
 }
 
-func (v values) set(f field, value string) { v[f.name] = []string{value} }
+func (v formValues) set(f formField, value string) { v[f.name] = []string{value} }
 
 // letters returns those of the setups. Without any, there is the first.
-func (v values) letters() []string {
-	return slices.DeleteFunc(slices.Clone(letters), func(x string) bool { return x != letters[0] && v[gpuField.of(x).name] == nil })
+func (v formValues) letters() []string {
+	return slices.DeleteFunc(slices.Clone(letters), func(x string) bool { return x != letters[0] && v[gpuField.forSetup(x).name] == nil })
 }
 
 // nextLetter returns that of a free card, or else of the last.
-func (v values) nextLetter() string {
-	free := lists.Where(letters, func(x string) bool { return !slices.Contains(v.letters(), x) })
+func (v formValues) nextLetter() string {
+	free := lists.Filter(letters, func(x string) bool { return !slices.Contains(v.letters(), x) })
 	return append(free, letters[len(letters)-1])[0]
 }
 
-func (v values) line(x string) string { return v.get(lineField.of(x)) }
+func (v formValues) line(x string) string { return v.get(lineField.forSetup(x)) }
 
 // takesModel reports whether a setup serves the model under "Model".
-func (v values) takesModel(x string) bool { return !v.described(x) || v.get(renameField.of(x)) != "" }
+func (v formValues) takesModel(x string) bool {
+	return !v.described(x) || v.get(renameField.forSetup(x)) != ""
+}
 
-func (v values) hasLog() bool { return len(v.ids(logSlot)) > 0 }
+func (v formValues) hasLog() bool { return len(v.ids(logSlot)) > 0 }
 
 // axis returns the kind of load.
-func (v values) axis() string {
+func (v formValues) axis() string {
 	if v[axisField.name] == nil && v.hasLog() {
 		return byScale
 	}
 	return v.get(axisField)
 }
 
-func (v values) isBatch() bool { return v.axis() == byBatch }
+func (v formValues) isBatch() bool { return v.axis() == byBatch }
 
-func (v values) loadField() field {
+func (v formValues) loadField() formField {
 	switch {
 	case v.isBatch() && v.hasLog():
 		return copiesField
@@ -68,14 +70,14 @@ func (v values) loadField() field {
 	return f
 }
 
-func (v values) load() float64 { return toNumber(v.get(v.loadField())) }
+func (v formValues) load() float64 { return toNumber(v.get(v.loadField())) }
 
 // shapeFields returns the fields that describe the requests.
-func (v values) shapeFields() []field {
+func (v formValues) shapeFields() []formField {
 	if v.hasLog() || v.axis() == byScale {
 		return logFields
 	}
-	fields := []field{inputField, outputField, spreadField, prefixField, contentField}
+	fields := []formField{inputField, outputField, spreadField, prefixField, contentField}
 	if !v.isBatch() { // which has no conversations
 		fields = append(fields, cachedField)
 	}
@@ -86,8 +88,8 @@ func (v values) shapeFields() []field {
 }
 
 // trafficFields returns the fields outside the setups that apply. The browser hides the others.
-func (v values) trafficFields() []field {
-	fields := append([]field{axisField, v.loadField()}, v.shapeFields()...)
+func (v formValues) trafficFields() []formField {
+	fields := append([]formField{axisField, v.loadField()}, v.shapeFields()...)
 	if v.isBatch() {
 		return append(fields, deadlineField)
 	}
@@ -98,16 +100,16 @@ func (v values) trafficFields() []field {
 }
 
 // fieldsOf returns the fields that bear on a setup.
-func (v values) fieldsOf(x string) []field {
+func (v formValues) fieldsOf(x string) []formField {
 	fields := append(v.trafficFields(), modelField)
 	for _, f := range setupFields {
-		fields = append(fields, f.of(x))
+		fields = append(fields, f.forSetup(x))
 	}
 	return fields
 }
 
 // fieldOf returns the field that sets a key for a setup.
-func (v values) fieldOf(x, key string) (f field, ok bool) {
+func (v formValues) fieldOf(x, key string) (f formField, ok bool) {
 	for _, f := range v.fieldsOf(x) {
 		if f.sets(key) {
 			return f, true
@@ -116,9 +118,9 @@ func (v values) fieldOf(x, key string) (f field, ok bool) {
 	return f, false
 }
 
-// question is a form whose values have the right shape. It spells command lines, and the program judges them.
-type question struct {
-	values
+// checkedForm is a form whose values have the right shape. It spells command lines, and the program judges them.
+type checkedForm struct {
+	formValues
 	model   string              // as the catalogue names it; "" if other inputs name all models
 	files   map[string][]upload // by their slots
 	engines map[string]string   // by the letters of the setups that have a token budget
@@ -128,18 +130,18 @@ type question struct {
 }
 
 // read checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
-func (s *Server) read(ctx context.Context, v values) (*question, *refusal) {
-	q := &question{values: maps.Clone(v), files: map[string][]upload{}, engines: map[string]string{}}
+func (s *Server) read(ctx context.Context, v formValues) (*checkedForm, *commandError) {
+	q := &checkedForm{formValues: maps.Clone(v), files: map[string][]upload{}, engines: map[string]string{}}
 	q.set(axisField, v.axis())
-	for _, step := range []func(*question) *refusal{s.readFiles, s.readFields, (*question).checkTraffic, (*question).checkLoadAndSLO, s.readModel} {
+	for _, step := range []func(*checkedForm) *commandError{s.readFiles, s.readFields, (*checkedForm).checkTraffic, (*checkedForm).checkLoadAndSLO, s.readModel} {
 		if r := step(q); r != nil {
 			return nil, r
 		}
 	}
 	for _, x := range q.letters() {
 		mayNameGPU := q.isCorrected() && q.usesFit(x) || q.isDeployed(x)
-		if q.get(gpuField.of(x)) == "" && !mayNameGPU {
-			return nil, ask(gpuField.of(x).name, "Which GPU does setup %s have?", strings.ToUpper(x))
+		if q.get(gpuField.forSetup(x)) == "" && !mayNameGPU {
+			return nil, ask(gpuField.forSetup(x).name, "Which GPU does setup %s have?", strings.ToUpper(x))
 		}
 		s.readEngine(ctx, q, x)
 	}
@@ -147,30 +149,30 @@ func (s *Server) read(ctx context.Context, v values) (*question, *refusal) {
 }
 
 // isCorrected reports whether a fitted model describes its server.
-func (q *question) isCorrected() bool {
+func (q *checkedForm) isCorrected() bool {
 	return slices.ContainsFunc(q.files[fittedFile], func(u upload) bool { return u.model != "" })
 }
 
 // leavesLayout reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
 // size is given, has a layout of its own.
-func (q *question) leavesLayout(x string) bool {
-	isStated := q.get(tpField.of(x)) != "" || q.described(x) || q.files[settingsSlot.of(x).name] != nil
+func (q *checkedForm) leavesLayout(x string) bool {
+	isStated := q.get(tpField.forSetup(x)) != "" || q.described(x) || q.files[settingsSlot.forSetup(x).name] != nil
 	isMeasured := x == letters[0] && (q.files[benchmarkFile] != nil || q.needsRebuilding())
-	hasOwnFigures := q.isCorrected() && q.usesFit(x) || q.get(cacheSizeField.of(x)) != ""
+	hasOwnFigures := q.isCorrected() && q.usesFit(x) || q.get(cacheSizeField.forSetup(x)) != ""
 	return !isStated && !isMeasured && !hasOwnFigures
 }
 
 // readFields gives each field its plain value.
-func (s *Server) readFields(q *question) *refusal {
-	unread := maps.Clone(q.values)
+func (s *Server) readFields(q *checkedForm) *commandError {
+	unread := maps.Clone(q.formValues)
 	for _, one := range q.slots() {
 		delete(unread, one.name)
 	}
 	for _, x := range q.letters() {
 		for _, f := range sourceFields {
-			delete(unread, f.of(x).name)
+			delete(unread, f.forSetup(x).name)
 		}
-		hasServer := q.isCorrected() || q.files[serverSlot.of(x).name] != nil
+		hasServer := q.isCorrected() || q.files[serverSlot.forSetup(x).name] != nil
 		for _, f := range q.fieldsOf(x) {
 			delete(unread, f.name)
 			// A field that is missing must not fall back on its example if a file describes the same thing.
@@ -182,7 +184,7 @@ func (s *Server) readFields(q *question) *refusal {
 			if f.column != "" {
 				f.options = q.columns()
 			}
-			value, r := s.check(f, q.get(f))
+			value, r := s.validateField(f, q.get(f))
 			if r != nil {
 				return r
 			}
@@ -190,9 +192,9 @@ func (s *Server) readFields(q *question) *refusal {
 		}
 	}
 	for _, other := range otherGPUs {
-		for _, f := range []field{other.gpu, other.price} {
+		for _, f := range []formField{other.gpu, other.price} {
 			delete(unread, f.name)
-			value, r := s.check(f, q.get(f))
+			value, r := s.validateField(f, q.get(f))
 			if r != nil {
 				return r
 			}
@@ -205,7 +207,7 @@ func (s *Server) readFields(q *question) *refusal {
 	return nil
 }
 
-func (q *question) columns() []option {
+func (q *checkedForm) columns() []option {
 	options := listed("")
 	for _, log := range q.files[logFile] {
 		options = append(options, listed(log.columns...)...)
@@ -213,11 +215,11 @@ func (q *question) columns() []option {
 	return options
 }
 
-// check returns the plain form of a value, and refuses one that is not of the field's kind.
-func (s *Server) check(f field, value string) (string, *refusal) {
+// validateField returns the plain form of a value, and refuses one that is not of the field's kind.
+func (s *Server) validateField(f formField, value string) (string, *commandError) {
 	options := s.catalogue.options(f)
 	switch {
-	case value == "" && f.needed:
+	case value == "" && f.required:
 		return "", refuse(f.name, "“%s” needs a value.", f.label)
 	case value == "", f.key == modelField.key: // a model that no setup serves may be unknown
 	case f.key == gpuField.key:
@@ -243,7 +245,7 @@ func (s *Server) check(f field, value string) (string, *refusal) {
 	return value, nil
 }
 
-func (q *question) checkTraffic() *refusal {
+func (q *checkedForm) checkTraffic() *commandError {
 	for _, log := range q.files[logFile] {
 		for _, f := range slices.Backward(columnFields) {
 			switch {
@@ -260,7 +262,7 @@ func (q *question) checkTraffic() *refusal {
 		return ask(axisField.name, "The load is counted in multiples of a log. Drop that log, or count the load in another way.")
 	case !q.isBatch() && q.get(ttftField) == "" && q.get(tpotField) == "":
 		return refuse(ttftField.name, "Give a time for the first token, for each further token, or for both.")
-	case q.systemShare() > 0 && q.systemShare()+toNumber(q.get(cachedField)) >= 100:
+	case q.systemPromptPercent() > 0 && q.systemPromptPercent()+toNumber(q.get(cachedField)) >= 100:
 		return refuse(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
 	case toNumber(q.get(cachedField)) >= 100:
 		return refuse(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.", cachedField.quotedLabel(), q.get(cachedField))
@@ -269,9 +271,9 @@ func (q *question) checkTraffic() *refusal {
 }
 
 // checkLoadAndSLO checks the fields that become only a part of a flag's value, which the program's error would quote whole.
-func (q *question) checkLoadAndSLO() *refusal {
+func (q *checkedForm) checkLoadAndSLO() *commandError {
 	load := q.loadField()
-	for _, f := range []field{load, ttftField, tpotField, deadlineField} {
+	for _, f := range []formField{load, ttftField, tpotField, deadlineField} {
 		if q.get(f) != "" && toNumber(q.get(f)) == 0 {
 			return refuse(f.name, "%s must be above 0.", f.quotedLabel())
 		}
@@ -284,12 +286,12 @@ func (q *question) checkLoadAndSLO() *refusal {
 	return nil
 }
 
-// systemShare returns the system prompt in per cent of the prompt.
-func (v values) systemShare() float64 {
+// systemPromptPercent returns the system prompt in per cent of the prompt.
+func (v formValues) systemPromptPercent() float64 {
 	return 100 * toNumber(v.get(prefixField)) / max(1, toNumber(v.get(inputField)))
 }
 
-func (s *Server) readModel(q *question) *refusal {
+func (s *Server) readModel(q *checkedForm) *commandError {
 	text := q.get(modelField)
 	isGiven := q.files[modelFile] != nil || text == "" && q.isCorrected()
 	if isGiven || !slices.ContainsFunc(q.letters(), q.takesModel) {
@@ -307,11 +309,11 @@ func (s *Server) readModel(q *question) *refusal {
 
 // readEngine lets a version choose its engine. The key of a token budget depends on the engine, so if only another
 // input names that, a run of one request tells it.
-func (s *Server) readEngine(ctx context.Context, q *question, x string) {
-	ofVersion, _, _ := strings.Cut(q.get(versionField.of(x)), "-")
-	q.engines[x] = cmp.Or(q.get(engineField.of(x)), ofVersion)
-	q.set(engineField.of(x), q.engines[x])
-	if q.engines[x] != "" || q.get(budgetField.of(x)) == "" {
+func (s *Server) readEngine(ctx context.Context, q *checkedForm, x string) {
+	ofVersion, _, _ := strings.Cut(q.get(versionField.forSetup(x)), "-")
+	q.engines[x] = cmp.Or(q.get(engineField.forSetup(x)), ofVersion)
+	q.set(engineField.forSetup(x), q.engines[x])
+	if q.engines[x] != "" || q.get(budgetField.forSetup(x)) == "" {
 		return
 	}
 	if mayNameEngine := q.described(x) || q.isCorrected(); !mayNameEngine {

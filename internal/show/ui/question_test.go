@@ -7,7 +7,7 @@ import (
 
 func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 	for _, c := range []struct {
-		field      field
+		field      formField
 		text, want string // want is "" for a refusal
 	}{
 		{scaleField, "8x", "8"}, {scaleField, "1.5 ×", "1.5"},

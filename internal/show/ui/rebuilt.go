@@ -24,29 +24,29 @@ type rebuiltTraffic struct {
 	today   string // the setup that has checked it, if any
 }
 
-func (q *question) needsRebuilding() bool {
+func (q *checkedForm) needsRebuilding() bool {
 	return slices.ContainsFunc(q.files[logFile], func(u upload) bool { return u.hasLabels || u.hasRequests })
 }
 
-func (r *refusal) needsMatch() bool {
+func (r *commandError) needsMatch() bool {
 	return len(r.Problems) == 1 && matchField.sets(r.Problems[0].Advice.Key)
 }
 
 // today returns the setup that stands for the servers which counted the traffic, and the fields that describe those.
-func (q *question) today() (x string, fields []field) {
+func (q *checkedForm) today() (x string, fields []formField) {
 	isTraffic := func(id string) bool { return slices.Contains(q.ids(logSlot), id) }
 	for _, x := range q.letters() {
-		if slices.ContainsFunc(q.ids(serverSlot.of(x)), isTraffic) { // the other fields are changes to try
-			return x, []field{gpuField, workloadField}
+		if slices.ContainsFunc(q.ids(serverSlot.forSetup(x)), isTraffic) { // the other fields are changes to try
+			return x, []formField{gpuField, workloadField}
 		}
 	}
 	return letters[0], except(setupFields, priceField, instancesField)
 }
 
 // rebuilding adds the logs to a simulation, with all that says how to read them. The limit does not cut the kept file.
-func (q *question) rebuilding(c command) command {
+func (q *checkedForm) rebuilding(c command) command {
 	for _, x := range q.letters() {
-		for _, file := range q.files[settingsSlot.of(x).name] {
+		for _, file := range q.files[settingsSlot.forSetup(x).name] {
 			for _, m := range file.settings {
 				if keys.Within(m.Key, "trace") {
 					c = c.with("--set=" + m.Key + "=" + string(m.Value))
@@ -58,7 +58,7 @@ func (q *question) rebuilding(c command) command {
 }
 
 // rebuild gives a question its traffic. If today's server cannot run, its card says why, and the traffic is unchecked.
-func (s *Server) rebuild(ctx context.Context, q *question) *refusal {
+func (s *Server) rebuild(ctx context.Context, q *checkedForm) *commandError {
 	x, fields := q.today()
 	t, err := s.keepTraffic(ctx, q.rebuilding(q.withFit(q.server("simulate", x, fields...), x)))
 	t.today = x

@@ -21,16 +21,16 @@ import (
 
 var (
 	// keptFields are those of a setup that the search for a fleet keeps. It chooses the others.
-	keptFields = []field{engineField, versionField, weightsField, cacheField, contextField, ropeField, seqsField, memoryField, workloadField}
+	keptFields = []formField{engineField, versionField, weightsField, cacheField, contextField, ropeField, seqsField, memoryField, workloadField}
 	// measuredFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
-	measuredFields = []field{tpField, dpField, epField, ppField, cacheSizeField}
+	measuredFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
 
 // search is a run of "recommend" with the settings of a setup, on the GPUs of all setups that have those.
 type search struct {
-	from   *question
+	from   *checkedForm
 	letter string
-	kept   []field
+	kept   []formField
 	base   command
 	gpus   []string
 	prices map[string]string // the lowest that a setup gives each GPU, or ""
@@ -61,7 +61,7 @@ func (one *search) costsMoreThan(usd float64) bool {
 }
 
 // prices returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or with "".
-func (q *question) prices(setups []*setup) map[string]string {
+func (q *checkedForm) prices(setups []*setup) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
 		if prices[gpu] == "" || price != "" && toNumber(price) < toNumber(prices[gpu]) {
@@ -69,7 +69,7 @@ func (q *question) prices(setups []*setup) map[string]string {
 		}
 	}
 	for _, u := range setups {
-		offer(u.gpu(q), q.get(priceField.of(u.letter)))
+		offer(u.gpu(q), q.get(priceField.forSetup(u.letter)))
 	}
 	for _, other := range q.others() {
 		offer(q.get(other.gpu), q.get(other.price))
@@ -78,13 +78,13 @@ func (q *question) prices(setups []*setup) map[string]string {
 }
 
 // unsearched returns the question without the pools that an earlier search has given a setup.
-func (q *question) unsearched(x string) *question {
+func (q *checkedForm) unsearched(x string) *checkedForm {
 	plain := *q
-	plain.values = maps.Clone(q.values)
+	plain.formValues = maps.Clone(q.formValues)
 	plain.files = maps.Clone(q.files)
-	name := settingsSlot.of(x).name
+	name := settingsSlot.forSetup(x).name
 	for _, file := range ofKind(q.files[name], fleetSettings) {
-		file.settings = lists.Where(file.settings, func(m study.Member) bool {
+		file.settings = lists.Filter(file.settings, func(m study.Member) bool {
 			return !keys.Within(m.Key, "cluster.prefill") && !keys.Within(m.Key, "cluster.decode")
 		})
 		plain.files[name] = []upload{file}
@@ -93,17 +93,17 @@ func (q *question) unsearched(x string) *question {
 }
 
 // isDeployed reports whether a setup has a compose file or a manifest.
-func (q *question) isDeployed(x string) bool {
-	return ofKind(q.files[serverSlot.of(x).name], deploymentFile) != nil
+func (q *checkedForm) isDeployed(x string) bool {
+	return ofKind(q.files[serverSlot.forSetup(x).name], deploymentFile) != nil
 }
 
 // searches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
 // has the other GPU types.
-func (q *question) searches(setups []*setup) (all []*search) {
+func (q *checkedForm) searches(setups []*setup) (all []*search) {
 	for _, u := range setups {
 		x := u.letter
 		from := q.unsearched(x)
-		add := func(from *question, gpu string, kept []field, args ...string) {
+		add := func(from *checkedForm, gpu string, kept []formField, args ...string) {
 			if q.isDeployed(x) { // or the router of the files would stay
 				kept = append(slices.Clip(kept), routerField)
 			}
@@ -115,13 +115,13 @@ func (q *question) searches(setups []*setup) (all []*search) {
 				all[i].gpus = append(all[i].gpus, gpu)
 			}
 		}
-		if q.get(cacheSizeField.of(x)) == "" || len(u.deployments) == 0 {
+		if q.get(cacheSizeField.forSetup(x)) == "" || len(u.deployments) == 0 {
 			add(from, u.gpu(q), keptFields)
 		} else {
 			tp := strconv.Itoa(u.deployments[0].TensorParallel)
-			from.set(tpField.of(x), tp)
+			from.set(tpField.forSetup(x), tp)
 			add(from, u.gpu(q), slices.Concat(keptFields, measuredFields))
-			others := lists.Where([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
+			others := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
 			add(from, u.gpu(q), keptFields, "--vary=tp="+strings.Join(others, ","))
 		}
 		for _, other := range q.others() {
@@ -149,28 +149,28 @@ func (one *search) hasWinner() bool {
 }
 
 // cardOf returns the fields of the next card with a fleet of a search.
-func (s *Server) cardOf(one *search, fleet *study.Fleet) values {
+func (s *Server) cardOf(one *search, fleet *study.Fleet) formValues {
 	q := one.from
 	x := q.nextLetter()
-	v := values{}
+	v := formValues{}
 	for _, f := range setupFields {
-		v.set(f.of(x), "")
+		v.set(f.forSetup(x), "")
 	}
 	for _, f := range slices.Concat(one.kept, sourceFields) {
-		v.set(f.of(x), q.get(f.of(one.letter)))
+		v.set(f.forSetup(x), q.get(f.forSetup(one.letter)))
 	}
-	delete(v, lineField.of(x).name) // the browser has it under its id
-	v.set(gpuField.of(x), one.gpus[0])
+	delete(v, lineField.forSetup(x).name) // the browser has it under its id
+	v.set(gpuField.forSetup(x), one.gpus[0])
 	var settings study.Object
-	for _, file := range q.files[settingsSlot.of(one.letter).name] {
+	for _, file := range q.files[settingsSlot.forSetup(one.letter).name] {
 		settings = append(settings, file.settings...)
 	}
 	settings = append(settings, fleet.Settings...)
 	for _, repair := range fleet.Repairs {
 		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
 	}
-	s.assign(v, x, upload{kind: fleetSettings, name: fleet.System, settings: settings})
-	v.set(priceField.of(x), one.prices[v.get(gpuField.of(x))])
+	s.applySettings(v, x, upload{kind: fleetSettings, name: fleet.System, settings: settings})
+	v.set(priceField.forSetup(x), one.prices[v.get(gpuField.forSetup(x))])
 	return v
 }
 
@@ -178,17 +178,17 @@ func (s *Server) cardOf(one *search, fleet *study.Fleet) values {
 type winner struct {
 	*setup
 	search *search
-	card   values
-	asked  *question // with that card
+	card   formValues
+	asked  *checkedForm // with that card
 }
 
 // confirm runs the card of a search's best fleet.
 func (s *Server) confirm(ctx context.Context, one *search) *winner {
 	x := one.from.nextLetter()
 	w := &winner{search: one, card: s.cardOf(one, one.found.Best)}
-	v := maps.Clone(one.from.values)
+	v := maps.Clone(one.from.formValues)
 	maps.Copy(v, w.card)
-	v.set(lineField.of(x), one.from.line(one.letter))
+	v.set(lineField.forSetup(x), one.from.line(one.letter))
 	q, refused := s.read(ctx, v)
 	if refused != nil {
 		w.setup = &setup{letter: x, refusal: refused}
@@ -201,7 +201,7 @@ func (s *Server) confirm(ctx context.Context, one *search) *winner {
 }
 
 // simulated returns the result of a card. Its commands are those of [Server.answer], so they share the cache.
-func (s *Server) simulated(ctx context.Context, q *question, x string) *setup {
+func (s *Server) simulated(ctx context.Context, q *checkedForm, x string) *setup {
 	u := &setup{letter: x}
 	s.simulate(ctx, q, u, func(change func()) { change() })
 	return u

@@ -77,11 +77,11 @@ func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
 func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 	s := open(t, replying("{}"))
 	names := []string{"policy", "target", "out", "set", "d.gpu", "b.tp", "scale"}
-	for _, f := range slices.Concat((&question{values: values{}}).trafficFields(), []field{modelField}) {
+	for _, f := range slices.Concat((&checkedForm{formValues: formValues{}}).trafficFields(), []formField{modelField}) {
 		names = append(names, f.name)
 	}
 	for _, f := range setupFields {
-		names = append(names, f.of("a").name)
+		names = append(names, f.forSetup("a").name)
 	}
 	for _, name := range append(names, logFile, benchmarkFile, fittedFile, modelFile, "a.files", "a.settings", "a.lineid") {
 		for _, value := range []string{"1 --policy=x", "--out=x", "1,2", "{policy: x}", "1\n2", "./config.json", "/tmp/gpu.csv", "../..", "hf://a/b"} {

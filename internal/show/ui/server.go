@@ -134,7 +134,7 @@ func (s *Server) routes() http.Handler {
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_ = s.document(values(r.URL.Query())).Render(w) // it fails only if the browser has left
+		_ = s.document(formValues(r.URL.Query())).Render(w) // it fails only if the browser has left
 	})
 	mux.HandleFunc("GET /report/{id}", s.report)
 	mux.HandleFunc("POST /answer", s.streamed(s.answer))

@@ -53,18 +53,18 @@ func leaves(path string, section map[string]any) (settings study.Object) {
 	return settings
 }
 
-// assign puts settings into the fields of a setup and of the traffic. It keeps those that no field holds under an id.
-func (s *Server) assign(v values, x string, from upload) {
+// applySettings puts settings into the fields of a setup and of the traffic. It keeps those that no field holds under an id.
+func (s *Server) applySettings(v formValues, x string, from upload) {
 	var rest study.Object
 	for _, m := range from.settings {
 		f, hasField := v.fieldOf(x, m.Key)
-		value := f.shown(gjson.ParseBytes(m.Value).String())
-		_, refused := s.check(f, value)
+		value := f.displayValue(gjson.ParseBytes(m.Value).String())
+		_, refused := s.validateField(f, value)
 		if hasField && (refused == nil || f.isName()) {
 			v.set(f, value)
 			continue
 		}
-		if hasField && !f.needed {
+		if hasField && !f.required {
 			v.set(f, "")
 		}
 		rest = append(rest, m)
@@ -74,11 +74,11 @@ func (s *Server) assign(v values, x string, from upload) {
 		id = rand.Text()
 		s.uploads.put(id, upload{kind: from.kind, name: from.name, settings: rest}, maxFormBytes)
 	}
-	v.set(settingsSlot.of(x).field, id)
+	v.set(settingsSlot.forSetup(x).formField, id)
 }
 
 // takeSettings fills the form from a configuration. It returns the keys that the page has no use for.
-func (s *Server) takeSettings(v values, x string, file upload) (unused []string) {
+func (s *Server) takeSettings(v formValues, x string, file upload) (unused []string) {
 	var rest study.Object
 	for _, m := range file.settings {
 		value := gjson.ParseBytes(m.Value).String()
@@ -87,7 +87,7 @@ func (s *Server) takeSettings(v values, x string, file upload) (unused []string)
 		case keys.Within(m.Key, "output"):
 			unused = append(unused, m.Key)
 		case keys.Within(m.Key, "trace.path"):
-			v.set(logSlot.field, cmp.Or(v.get(logSlot.field), "missing"))
+			v.set(logSlot.formField, cmp.Or(v.get(logSlot.formField), "missing"))
 		case slices.Contains([]string{byRate, byConcurrency, byUsers}, axis):
 			v.set(axisField, axis)
 			v.set(loadField, value)
@@ -101,9 +101,9 @@ func (s *Server) takeSettings(v values, x string, file upload) (unused []string)
 		}
 	}
 	file.settings = rest
-	s.assign(v, x, file)
-	if i := slices.IndexFunc(rest, func(m study.Member) bool { return m.Key == cachedField.key }); i >= 0 && v.systemShare() > 0 {
-		v.set(cachedField, decimal(max(0, toNumber(v.get(cachedField))-v.systemShare())))
+	s.applySettings(v, x, file)
+	if i := slices.IndexFunc(rest, func(m study.Member) bool { return m.Key == cachedField.key }); i >= 0 && v.systemPromptPercent() > 0 {
+		v.set(cachedField, decimal(max(0, toNumber(v.get(cachedField))-v.systemPromptPercent())))
 	}
 	return unused
 }

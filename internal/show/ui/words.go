@@ -27,7 +27,7 @@ func toNumber(text string) float64 {
 }
 
 // unit returns that of the load.
-func (q *question) unit() string {
+func (q *checkedForm) unit() string {
 	things := "requests"
 	if slices.ContainsFunc(q.files[logFile], func(u upload) bool { return u.calls > u.tasks }) {
 		things = "tasks"
@@ -37,7 +37,7 @@ func (q *question) unit() string {
 }
 
 // goal says what a setup has to do.
-func (q *question) goal() string {
+func (q *checkedForm) goal() string {
 	switch {
 	case !q.isBatch():
 		return "meet the SLO"
@@ -48,7 +48,7 @@ func (q *question) goal() string {
 }
 
 // unitOf returns the unit that follows a load.
-func (q *question) unitOf(load float64) string {
+func (q *checkedForm) unitOf(load float64) string {
 	if load == 1 {
 		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(q.unit())
 	}
@@ -56,7 +56,7 @@ func (q *question) unitOf(load float64) string {
 }
 
 // loadText writes a load with its unit.
-func (q *question) loadText(load float64) string {
+func (q *checkedForm) loadText(load float64) string {
 	if load == 1 && q.loadField().key == scaleField.key {
 		return "the traffic of the " + page.Plural(float64(len(q.files[logFile])), "log")
 	}
@@ -93,7 +93,7 @@ func setter(text string, v url.Values, attributes ...g.Node) g.Node {
 }
 
 // goTo is a button that leads to a field.
-func goTo(f field) g.Node { return button("Go to “"+f.label+"”", h.Data("lead", f.name)) }
+func goTo(f formField) g.Node { return button("Go to “"+f.label+"”", h.Data("lead", f.name)) }
 
 // pickFile is a button that asks for a file.
 func pickFile(text string) g.Node { return button(text, h.Data("lead", "pick")) }
@@ -157,7 +157,7 @@ func (c command) render(mark g.Node) g.Node {
 	return h.Div(h.Class("command"), mark, h.Code(words), button("Copy", h.Class("copy")))
 }
 
-func commands(q *question, setups []*setup) g.Node {
+func commands(q *checkedForm, setups []*setup) g.Node {
 	return h.Section(h.Class("panel"), h.H2(g.Text("The same on the command line")),
 		g.Map(q.files[fittedFile], func(u upload) g.Node { return g.Iff(u.origin != nil, func() g.Node { return u.origin.render(nil) }) }),
 		g.Iff(q.rebuilt != nil, func() g.Node { return q.rebuilt.command.render(nil) }),
@@ -165,7 +165,7 @@ func commands(q *question, setups []*setup) g.Node {
 }
 
 // aboutModel describes the model of the field, and names the setups that serve another.
-func (s *Server) aboutModel(q *question) g.Node {
+func (s *Server) aboutModel(q *checkedForm) g.Node {
 	var about string
 	if m := s.catalogue.model(q.model); m != nil {
 		about = billions(m.Parameters) + " parameters"

@@ -23,8 +23,8 @@ type call struct {
 	added, answer float32 // lognormal with a mean of 1
 	pauseMs       float32 // after it
 
-	input, output int32
-	kept          int32 // tokens of the previous prompt; −1 for the first call of a conversation
+	input, output    int32
+	prevPromptTokens int32 // tokens of the previous prompt; −1 for the first call of a conversation
 }
 
 // sample is a sequence of calls, in which those of a conversation stand together.
@@ -195,9 +195,9 @@ func (s *sample) lay(successor, scale float64) (mean, share float64) {
 		turn++
 		all += prompt - system
 		c.input = int32(prompt + s.ImageTokens)
-		c.kept = -1
+		c.prevPromptTokens = -1
 		if !first {
-			c.kept = int32(kept)
+			c.prevPromptTokens = int32(kept)
 			repeated += max(0, kept-system)
 		}
 	}

@@ -123,7 +123,7 @@ func (s *sample) loopBytes() float64 {
 	)
 	var added float64
 	for _, c := range s.calls {
-		added += float64(int(c.input) - max(s.SystemPrompt, int(c.kept)))
+		added += float64(int(c.input) - max(s.SystemPrompt, int(c.prevPromptTokens)))
 	}
 	return float64(nodeBytes*len(s.calls)) + blockIDBytes*added/float64(s.blockSize()) + transform.KeptRoundsBytes
 }

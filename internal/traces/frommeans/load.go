@@ -250,7 +250,7 @@ func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits wo
 // cut keeps the first calls of a sample.
 func (s *sample) cut(calls int) {
 	for _, c := range s.calls[calls:] {
-		if c.kept < 0 {
+		if c.prevPromptTokens < 0 {
 			s.tasks--
 		}
 	}
@@ -271,7 +271,7 @@ func (s *sample) starts(settings *arrival.ProcessSettings, warmUpS, endS float64
 	}
 	early := 0
 	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
-		if c.kept < 0 {
+		if c.prevPromptTokens < 0 {
 			early++
 		}
 	}

@@ -75,7 +75,7 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 }
 
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
-	s := &sample{calls: []call{{kept: -1}, {}, {kept: -1}, {}, {kept: -1}, {kept: -1}, {kept: -1}, {kept: -1}, {kept: -1}, {}}, tasks: 7}
+	s := &sample{calls: []call{{prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {}}, tasks: 7}
 	s.cut(8)
 	ms, err := s.starts(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
 	expect.NoError(t, err)

@@ -29,7 +29,7 @@ func (s *sample) conversations(when *timing) iter.Seq2[int, []call] {
 		rest := s.calls
 		for n := 0; len(rest) > 0; n++ {
 			turns := 1
-			for turns < len(rest) && rest[turns].kept >= 0 {
+			for turns < len(rest) && rest[turns].prevPromptTokens >= 0 {
 				turns++
 			}
 			if !yield(n, when.sent(n, rest[:turns])) {
@@ -133,8 +133,8 @@ func (s *source) Next() (*trace.Task, error) {
 		if turn == 0 {
 			node.Input = s.firstPrompt(int(c.input))
 		} else {
-			node.Keep = c.kept
-			node.Input = t.Nodes[turn-1].Input.Extend(int(c.kept), s.blocks(int(c.input-c.kept), 0))
+			node.Keep = c.prevPromptTokens
+			node.Input = t.Nodes[turn-1].Input.Extend(int(c.prevPromptTokens), s.blocks(int(c.input-c.prevPromptTokens), 0))
 			node.After = []trace.Edge{{From: int32(turn - 1), Trigger: trace.Completion, DelayMs: s.pauseMs(calls[turn-1])}}
 		}
 		t.Nodes = append(t.Nodes, node)

@@ -59,7 +59,7 @@ func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {
 	mean, share := s.lay(0.5, 10)
 	var got [][2]int32
 	for _, c := range s.calls {
-		got = append(got, [2]int32{c.input, c.kept})
+		got = append(got, [2]int32{c.input, c.prevPromptTokens})
 	}
 	// The third would pass the limit, so it keeps at most 160 − 100 tokens.
 	expect.Same(t, "prompts and kept tokens", got, [][2]int32{{56, -1}, {106, 48}, {160, 48}, {160, -1}})
@@ -72,7 +72,7 @@ func TestAConversationEndsAfterThreeTimesItsMeanTurnsOrSixWithFixedLengths(t *te
 	for spread, want := range map[float64]int{1: 3*2 + 1, 0: 2 * (3*2 + 1)} {
 		s := &sample{Traffic: &Traffic{Input: 1000, Cached: 0.5, Spread: spread}, calls: make([]call, 20)}
 		s.lay(0.5, 1)
-		expect.Same(t, spread, 1+slices.IndexFunc(s.calls[1:], func(c call) bool { return c.kept < 0 }), want)
+		expect.Same(t, spread, 1+slices.IndexFunc(s.calls[1:], func(c call) bool { return c.prevPromptTokens < 0 }), want)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestAnOpenSpreadIsLoweredOnlyIfTheContextLeavesItNoRoom(t *testing.T) {
 
 func TestTasksAreBuiltFromTheirCallsWithNewBlocksAfterTheSystemPrompt(t *testing.T) {
 	s := &sample{Traffic: &Traffic{Input: 100, SystemPrompt: 40}, calls: []call{
-		{input: 49, output: 3, kept: -1, pauseMs: 7}, {input: 80, output: 1, kept: 48, pauseMs: 9}, {input: 48, output: 5, kept: -1}}}
+		{input: 49, output: 3, prevPromptTokens: -1, pauseMs: 7}, {input: 80, output: 1, prevPromptTokens: 48, pauseMs: 9}, {input: 48, output: 5, prevPromptTokens: -1}}}
 	made := s.trace(timing{pauses: true, rests: true})
 	all, err := tasks.All(made)
 	expect.NoError(t, err)

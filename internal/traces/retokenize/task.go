@@ -237,7 +237,7 @@ func commonPrefix(s *token.Seq, ids []uint32) int {
 	if same := commonPrefix(parent, ids); same < n {
 		return same
 	}
-	return n + lists.Common(s.Leaf().Tokens, ids[n:])
+	return n + lists.CommonPrefixLen(s.Leaf().Tokens, ids[n:])
 }
 
 // dropSource removes the details that hold for the source model only.

@@ -44,11 +44,11 @@ func TestOnlyCallsWithTheSameSaltShareTheirCommonPrefix(t *testing.T) {
 			blocksOfB := b.Input.Words(nil, size)
 			want := 0
 			if saltOfA == saltOfB {
-				want = lists.Common(blocksOfA, blocksOfB)
+				want = lists.CommonPrefixLen(blocksOfA, blocksOfB)
 			}
 
-			byPrompt := lists.Common(tasks.SaltedPrompt(a).Keys(nil, size), tasks.SaltedPrompt(b).Keys(nil, size))
-			byBlocks := lists.Common(tasks.SaltedBlocks(a, blocksOfA), tasks.SaltedBlocks(b, blocksOfB))
+			byPrompt := lists.CommonPrefixLen(tasks.SaltedPrompt(a).Keys(nil, size), tasks.SaltedPrompt(b).Keys(nil, size))
+			byBlocks := lists.CommonPrefixLen(tasks.SaltedBlocks(a, blocksOfA), tasks.SaltedBlocks(b, blocksOfB))
 
 			if byPrompt != want || byBlocks != want {
 				t.Fatalf("the prompts share %d blocks and the lists %d, want %d", byPrompt, byBlocks, want)

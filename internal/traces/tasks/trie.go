@@ -36,7 +36,7 @@ func (t *Trie[T]) Add(words []uint64, fresh T, visit func(blocks int, value *T))
 			t.attach(parent, &run[T]{words: slices.Clone(rest), value: fresh})
 			break
 		}
-		n := lists.Common(r.words, rest)
+		n := lists.CommonPrefixLen(r.words, rest)
 		if n < len(r.words) { // the tail keeps its address, which is the map key of its children
 			head := &run[T]{words: r.words[:n], first: r, value: r.value}
 			t.attach(parent, head)

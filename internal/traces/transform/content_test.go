@@ -158,7 +158,7 @@ func TestSmallerBlocksShareWhatTheLargerOnesDid(t *testing.T) {
 	first := idsOf("a", 0, 1, 2)
 	expect.Same(t, "distinct ids for 11 tokens", fmt.Sprint(len(first), len(slices.Compact(slices.Sorted(slices.Values(first))))), "6 6")
 	expect.Same(t, "one block, two, and another file",
-		[]int{lists.Common(first, idsOf("b", 0, 1, 3)), lists.Common(first, idsOf("b", 0, 1, 2)), lists.Common(first, idsOf("a", 1, 1, 2))}, []int{2, 4, 0})
+		[]int{lists.CommonPrefixLen(first, idsOf("b", 0, 1, 3)), lists.CommonPrefixLen(first, idsOf("b", 0, 1, 2)), lists.CommonPrefixLen(first, idsOf("a", 1, 1, 2))}, []int{2, 4, 0})
 }
 
 func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {

@@ -100,7 +100,7 @@ func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
 			words := n.Input.Extend(n.Input.Len(), n.Output).Words(nil, 16)
 			if n.Turn == 0 {
 				first[n.Session] = words
-			} else if common := lists.Common(first[n.Session], words); common != 10 {
+			} else if common := lists.CommonPrefixLen(first[n.Session], words); common != 10 {
 				t.Errorf("%s: %s repeats %d blocks, want 10", name, n.ID, common)
 			}
 		}

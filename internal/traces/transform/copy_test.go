@@ -176,10 +176,10 @@ func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
 
 func TestARotatedConversationStillEndsWithinTheSpan(t *testing.T) {
 	s := &Scaled{pool: &Pool{tasks: logOf(110, 160)}, endMs: 200}
-	both, in := conversation{0, 1}, &stretch{fromMs: 100, toMs: 200}
+	both, in := conversation{0, 1}, &steadyPeriod{fromMs: 100, toMs: 200}
 	// It lasts 50 ms, so it may start from 100 to 150.
 	expect.Same(t, "turns of 0.5 and 0.9", []float64{s.shift(in, both, 0.5), s.shift(in, both, 0.9)}, []float64{25, -5})
-	expect.Same(t, "a single call in a shorter stretch", s.shift(&stretch{fromMs: 100, toMs: 140}, both[:1], 0.5), 20)
+	expect.Same(t, "a single call in a shorter stretch", s.shift(&steadyPeriod{fromMs: 100, toMs: 140}, both[:1], 0.5), 20)
 	s.endMs = 150
 	expect.Same(t, "no room", s.shift(in, both, 0.5), 0)
 }
@@ -192,11 +192,11 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 	l := p.timeline(p.conversations(), 2000)
 	expect.Same(t, "a block without starts has no stretch", len(l.stretches(p, p.conversations())), 2)
 
-	atMs, _ := stretch{toMs: 4000}.cut([]float64{0, 100, 3000, 3900})
+	atMs, _ := steadyPeriod{toMs: 4000}.cut([]float64{0, 100, 3000, 3900})
 	expect.Same(t, "the largest gap, 2/4 − 1/40", atMs, 100.001)
-	_, uneven := stretch{toMs: 4000}.cut([]float64{4000, 4000, 4000, 4000})
+	_, uneven := steadyPeriod{toMs: 4000}.cut([]float64{4000, 4000, 4000, 4000})
 	expect.Same(t, "no cut on its end", uneven, false)
-	expect.Same(t, "both halves", stretch{0, 10_000, 0, 9}.divide([]float64{0, 1, 2, 3, 4, 5, 6, 7, 9000}, nil), "[{0 7.001 0 8} {7.001 10000 8 9}]")
+	expect.Same(t, "both halves", steadyPeriod{0, 10_000, 0, 9}.divide([]float64{0, 1, 2, 3, 4, 5, 6, 7, 9000}, nil), "[{0 7.001 0 8} {7.001 10000 8 9}]")
 }
 
 func TestATimelineHasABlockForTenTasksUpToTwenty(t *testing.T) {

@@ -112,7 +112,7 @@ func changes(path string, a, b gjson.Result) (all []Change) {
 		return all
 	}
 	x, y := []rune(a.Raw), []rune(b.Raw)
-	from := max(0, lists.Common(x, y)-excerptLength/2)
+	from := max(0, lists.CommonPrefixLen(x, y)-excerptLength/2)
 	return []Change{{Field: path, A: excerpt(x, from), B: excerpt(y, from)}}
 }
 

@@ -49,11 +49,11 @@ func TestCopiesShareTheirPreambleAndNothingElse(t *testing.T) {
 			p.GivePreamblesContent()
 			words := func(copy, node int) []uint64 { return p.Repeated(copy).Nodes[node].Input.Words(nil, 16) }
 			for _, pair := range [][2]int{{0, 1}, {1, 2}} {
-				if got := 16 * lists.Common(words(pair[0], 1), words(pair[1], 1)); got > want || got < want-16 {
+				if got := 16 * lists.CommonPrefixLen(words(pair[0], 1), words(pair[1], 1)); got > want || got < want-16 {
 					t.Errorf("%v, %.12s: copies %v share %d tokens, want %d", depth, text, pair, got, want)
 				}
 			}
-			if got := 16 * lists.Common(words(2, 0), words(2, 1)); got != 1600 {
+			if got := 16 * lists.CommonPrefixLen(words(2, 0), words(2, 1)); got != 1600 {
 				t.Errorf("%v, %.12s: the turns of a copy share %d tokens", depth, text, got)
 			}
 		}
@@ -87,7 +87,7 @@ func TestCopiesShareOnlyWhatTheSystemPromptsOfSeveralUsersDo(t *testing.T) {
 			p.GivePreamblesContent()
 			words := func(position int) []uint64 { return p.Repeated(position).Nodes[0].Input.Words(nil, 16) }
 			for _, other := range []int{0, 4, 6} { // its original, another user's copy, its next copy
-				if got := 16 * lists.Common(words(3), words(other)); got > common || got < common-16 {
+				if got := 16 * lists.CommonPrefixLen(words(3), words(other)); got > common || got < common-16 {
 					t.Errorf("%v: tasks 3 and %d share %d tokens, want %d", depth, other, got, common)
 				}
 			}

@@ -269,11 +269,11 @@ func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
 func TestAStretchIsCutWhereChanceCannotExplainItsStarts(t *testing.T) {
 	// With four starts, the gap must exceed 1.63 / 2.
 	for ms, want := range map[float64]string{11_800: "11800.001 true", 11_900: "11900.001 false", 18_200: "18200 true", 18_100: "18100 false"} {
-		expect.Same(t, ms, fmt.Sprint(stretch{fromMs: 10_000, toMs: 20_000}.cut([]float64{ms, ms, ms, ms})), want)
+		expect.Same(t, ms, fmt.Sprint(steadyPeriod{fromMs: 10_000, toMs: 20_000}.cut([]float64{ms, ms, ms, ms})), want)
 	}
-	expect.Same(t, "three starts", fmt.Sprint(stretch{toMs: 9999}.cut([]float64{1, 1, 1})), "0 false")
-	expect.Same(t, "one second", fmt.Sprint(stretch{toMs: 1000}.cut([]float64{1, 1, 1, 1})), "0 false")
-	expect.Same(t, "parts", stretch{0, 10_000, 1, 5}.divide([]float64{0, 9000, 9001, 9002, 9003}, nil), "[{9000 10000 1 5}]")
+	expect.Same(t, "three starts", fmt.Sprint(steadyPeriod{toMs: 9999}.cut([]float64{1, 1, 1})), "0 false")
+	expect.Same(t, "one second", fmt.Sprint(steadyPeriod{toMs: 1000}.cut([]float64{1, 1, 1, 1})), "0 false")
+	expect.Same(t, "parts", steadyPeriod{0, 10_000, 1, 5}.divide([]float64{0, 9000, 9001, 9002, 9003}, nil), "[{9000 10000 1 5}]")
 }
 
 func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {

@@ -29,7 +29,7 @@ type Scaled struct {
 	all       []conversation
 	rank      []int // by conversation; see [Pool.ranksByRepetition]
 	loose     int   // see [timeline]
-	stretches []stretch
+	stretches []steadyPeriod
 	endMs     float64 // end of the span
 	even      bool    // the offsets are spread evenly, and not at random
 }
@@ -173,7 +173,7 @@ func (s *Scaled) place(stretch int, visit func(placed)) {
 
 // shift returns how far a rotation moves a conversation. It stays within the part of its stretch from
 // which its later tasks fit the span, or else they would thin out the load.
-func (s *Scaled) shift(in *stretch, c conversation, turn float64) float64 {
+func (s *Scaled) shift(in *steadyPeriod, c conversation, turn float64) float64 {
 	startMs, lastMs := s.pool.spanOf(c)
 	lengthMs := min(in.toMs, s.endMs-(lastMs-startMs)) - in.fromMs
 	if !(lengthMs > 0) {

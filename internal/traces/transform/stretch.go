@@ -5,8 +5,8 @@ import (
 	"sort"
 )
 
-// stretch is a time in which conversations start at an even rate, as far as their number can tell.
-type stretch struct {
+// steadyPeriod is a time in which conversations start at an even rate, as far as their number can tell.
+type steadyPeriod struct {
 	fromMs, toMs float64
 	first, end   int // its conversations
 }
@@ -23,21 +23,21 @@ const (
 func (l *timeline) edgeMs(block int) float64 { return l.firstMs + float64(float64(block)*l.blockMs) }
 
 // stretches divides the blocks in which conversations start, so that a peak gets a stretch of its own.
-func (l *timeline) stretches(p *Pool, all []conversation) (even []stretch) {
+func (l *timeline) stretches(p *Pool, all []conversation) (even []steadyPeriod) {
 	startsMs := make([]float64, len(all))
 	for i, c := range all {
 		startsMs[i], _ = p.spanOf(c)
 	}
 	for b, block := range l.blocks {
 		if len(block) > 0 {
-			even = stretch{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, even)
+			even = steadyPeriod{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, even)
 		}
 	}
 	return even
 }
 
 // divide cuts a stretch until its parts are even, and appends those that have a start.
-func (s stretch) divide(startsMs []float64, even []stretch) []stretch {
+func (s steadyPeriod) divide(startsMs []float64, even []steadyPeriod) []steadyPeriod {
 	if s.first == s.end {
 		return even
 	}
@@ -47,13 +47,13 @@ func (s stretch) divide(startsMs []float64, even []stretch) []stretch {
 		return append(even, s)
 	}
 	middle := s.first + sort.SearchFloat64s(own, cutMs)
-	even = stretch{s.fromMs, cutMs, s.first, middle}.divide(startsMs, even)
-	return stretch{cutMs, s.toMs, middle, s.end}.divide(startsMs, even)
+	even = steadyPeriod{s.fromMs, cutMs, s.first, middle}.divide(startsMs, even)
+	return steadyPeriod{cutMs, s.toMs, middle, s.end}.divide(startsMs, even)
 }
 
 // cut returns the time at which the share of the starts so far differs most from the share of the
 // time, and whether chance cannot explain that gap.
-func (s stretch) cut(startsMs []float64) (atMs float64, uneven bool) {
+func (s steadyPeriod) cut(startsMs []float64) (atMs float64, uneven bool) {
 	const microsecond = 1e-3
 	n, lengthMs := float64(len(startsMs)), s.toMs-s.fromMs
 	if n < leastStarts || lengthMs <= leastStretchMs {

@@ -35,7 +35,7 @@ type Cassette struct {
 	calls []*call
 	// The calls by their [keys], in recorded order.
 	byContent, byPosition map[uint64][]*call
-	told                  map[[2]uint64]bool // differences that a match has reported
+	reportedDiffs         map[[2]uint64]bool // differences that a match has reported
 	fields                map[string]bool    // the names of the request fields that any recorded call has
 	dates                 recordedDates
 	// comparesRest is set if the recording has what [wire.Part].Rest stands for. A rebuilt response lacks that.
@@ -60,7 +60,7 @@ func (c *Cassette) add(one *call) {
 	if c.calls == nil {
 		c.byContent = map[uint64][]*call{}
 		c.byPosition = map[uint64][]*call{}
-		c.told = map[[2]uint64]bool{}
+		c.reportedDiffs = map[[2]uint64]bool{}
 		c.fields = map[string]bool{}
 	}
 	for name := range one.fields {
@@ -242,8 +242,8 @@ func (c *Cassette) tolerate(m *Match, one *call, differences []difference) {
 	m.Inexact = len(differences) > 0
 	for _, d := range differences {
 		ownAnswer := d.parts[0] != nil && d.parts[0].Role == wire.Assistant // the agent repeats ids that playback replaced
-		if !ownAnswer && !c.told[d.key()] {
-			c.told[d.key()] = true
+		if !ownAnswer && !c.reportedDiffs[d.key()] {
+			c.reportedDiffs[d.key()] = true
 			m.Differences = append(m.Differences, fmt.Sprintf("call %s differs in %s", one.name, d))
 		}
 	}

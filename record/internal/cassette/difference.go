@@ -35,9 +35,9 @@ func (r *request) differences(recorded *request) (all []difference) {
 
 // listDifferences compares two conversations turn by turn, so that an extra message does not shift the later ones. A
 // turn begins with each assistant message. Tool results must also answer the same tool call (answers).
-func listDifferences(name string, got, recorded []placed) (all []difference) {
+func listDifferences(name string, got, recorded []positionedPart) (all []difference) {
 	for len(got)+len(recorded) > 0 {
-		var g, r placed
+		var g, r positionedPart
 		extra := len(recorded) == 0 || len(got) > 0 && got[0].before(recorded[0])
 		lacking := len(got) == 0 || len(recorded) > 0 && recorded[0].before(got[0])
 		if !lacking {
@@ -53,20 +53,20 @@ func listDifferences(name string, got, recorded []placed) (all []difference) {
 	return all
 }
 
-func (p placed) equals(other placed) bool {
+func (p positionedPart) equals(other positionedPart) bool {
 	return p.Digest == other.Digest && p.Rest == other.Rest && p.answers == other.answers
 }
 
 // before reports whether p comes earlier than other, the next part of the other conversation, and so has no
 // counterpart.
-func (p placed) before(other placed) bool {
+func (p positionedPart) before(other positionedPart) bool {
 	if p.turn != other.turn {
 		return p.turn < other.turn
 	}
 	return p.answers == 0 && other.answers != 0 // p is no tool result, and other is one
 }
 
-func (p placed) json() string {
+func (p positionedPart) json() string {
 	if p.part == nil {
 		return ""
 	}

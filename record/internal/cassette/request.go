@@ -118,8 +118,8 @@ func messages(api string, list gjson.Result) (all []message) {
 	return all
 }
 
-// placed is a part in its conversation.
-type placed struct {
+// positionedPart is a part in its conversation.
+type positionedPart struct {
 	*part
 	number int // position of its message, from 1
 	turn   int // the number of assistant messages up to it
@@ -129,7 +129,7 @@ type placed struct {
 }
 
 // sequence returns the parts of messages, with the results of parallel tool calls in the order of those calls.
-func sequence(list []message) (all []placed) {
+func sequence(list []message) (all []positionedPart) {
 	turn, places := 0, map[string]uint64{}
 	for i, m := range list {
 		for _, p := range m {
@@ -139,7 +139,7 @@ func sequence(list []message) (all []placed) {
 			for k, id := range p.Calls() {
 				places[id] = uint64(turn)<<32 + uint64(k)
 			}
-			one := placed{part: p, number: i + 1, turn: turn}
+			one := positionedPart{part: p, number: i + 1, turn: turn}
 			if len(p.Answers) > 0 {
 				one.answers = cmp.Or(places[p.Answers[0]], xxh3.HashString(p.Answers[0]))
 			}

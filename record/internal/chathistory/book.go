@@ -9,10 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// Book indexes the conversations in a journal: their prefixes, their system prompts and tool lists, and recent
-// responses. [Book.Entry] adds no call to it. The caller passes an entry to [Book.Learn] only once it is written, so no
+// HistoryIndex indexes the conversations in a journal: their prefixes, their system prompts and tool lists, and recent
+// responses. [HistoryIndex.Entry] adds no call to it. The caller passes an entry to [HistoryIndex.Learn] only once it is written, so no
 // entry refers to a call that the journal lacks. It is not safe for concurrent use.
-type Book struct {
+type HistoryIndex struct {
 	redacted bool
 	talks    map[uint64]prefix // by prefix digest
 	forms    wire.Forms
@@ -35,15 +35,15 @@ type prefix struct {
 }
 
 // New returns an empty Book. If redacted is set, its entries contain no text.
-func New(redacted bool) *Book {
-	return &Book{
+func New(redacted bool) *HistoryIndex {
+	return &HistoryIndex{
 		redacted: redacted, talks: map[uint64]prefix{}, forms: wire.Forms{}, shared: map[uint64]bool{},
 		outputs: newOutputIndex(), results: newOutputIndex(),
 	}
 }
 
 // Entry encodes a request and its response. It returns nil without messages or a text prompt.
-func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
+func (b *HistoryIndex) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	if len(q.Messages) == 0 && q.Prompt == "" {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 
 // listen notes which earlier responses a request quotes, in its new messages and in all after its last assistant
 // message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool argument.
-func (b *Book) listen(q *wire.Request, t *journal.Talk) {
+func (b *HistoryIndex) listen(q *wire.Request, t *journal.Talk) {
 	unanswered := strings.LastIndexByte(t.Roles, wire.Assistant) + 1
 	for i := min(t.Keep, unanswered); i < len(q.Messages); i++ {
 		for _, heard := range q.Messages[i].Heard() {
@@ -130,7 +130,7 @@ func appendDigest(digests []uint64, q *wire.Request, text string) []uint64 {
 }
 
 // Learn adds the conversation of a call whose entry has been written.
-func (b *Book) Learn(seq int64, t *journal.Talk, a *wire.Reply) {
+func (b *HistoryIndex) Learn(seq int64, t *journal.Talk, a *wire.Reply) {
 	b.shared[t.System.Digest], b.shared[t.Offered.Digest] = true, true
 	for i := len(t.Chain) - 1; i >= 0; i-- {
 		if _, ok := b.talks[t.Chain[i]]; ok {
@@ -143,7 +143,7 @@ func (b *Book) Learn(seq int64, t *journal.Talk, a *wire.Reply) {
 }
 
 // known returns the longest prefix of a conversation that is already in the journal.
-func (b *Book) known(chain []uint64) prefix {
+func (b *HistoryIndex) known(chain []uint64) prefix {
 	for i := len(chain) - 1; i >= 0; i-- {
 		if p, ok := b.talks[chain[i]]; ok {
 			return p

@@ -77,7 +77,7 @@ func TestAMarkedToolJoinsTheSessionOfWhatItWaitsFor(t *testing.T) {
 }
 
 func TestASubAgentEndsWithTheLastCallOfItsToolLoop(t *testing.T) {
-	calls := []*item{
+	calls := []*pendingNode{
 		itemAt(0, 10, `"talk":{"tools":[{"id":"a"}]}`),
 		itemAt(9, 15, `"talk":{"answers":["a"]}`), // too early to have that result
 		itemAt(10, 20, `"talk":{"answers":["a"],"tools":[{"id":"b"}]}`),

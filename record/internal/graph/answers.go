@@ -9,7 +9,7 @@ import (
 // continued finds the call whose conversation a request continues, among the calls that fits accepts, or returns nil.
 // Sliding windows, edits and compaction change the start of a conversation, but the model's responses are repeated
 // verbatim. So the call that wrote the last assistant message wins over the call with the longest prefix of messages.
-func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
+func (x *index) continued(it *pendingNode, fits func(*pendingNode) bool) (*pendingNode, string) {
 	t := it.call.Talk
 	known, evidence := x.byMessages(t.Chain, t.Roles, fits)
 	last := strings.LastIndexByte(t.Roles, 'a')
@@ -20,7 +20,7 @@ func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 	// Said has the digests of the last assistant messages. The client may have written the newest ones itself, so go
 	// back until some call has produced one.
 	for said := t.Said; len(said) > 0; said = said[:len(said)-1] {
-		var author *item
+		var author *pendingNode
 		author, it.ambiguous = x.author(said, fits)
 		if author == nil {
 			continue
@@ -37,7 +37,7 @@ func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 
 // author returns the call that produced the last of the given responses. Among several such calls, it picks the one
 // whose request has most of the earlier responses, and reports any tie.
-func (x *index) author(said []uint64, fits func(*item) bool) (best *item, tied bool) {
+func (x *index) author(said []uint64, fits func(*pendingNode) bool) (best *pendingNode, tied bool) {
 	earlier, most := said[:len(said)-1], -1
 	for _, o := range x.byAnswer[said[len(said)-1]] {
 		if !fits(o) {
@@ -67,7 +67,7 @@ func sharedHistory(a, b []uint64) (n int) {
 
 // noteUncertain warns about calls with an uncertain predecessor or wait, and says how to avoid that.
 func (b *builder) noteUncertain() {
-	var orphans, guessed []*item
+	var orphans, guessed []*pendingNode
 	for _, it := range b.calls {
 		t, who := it.call.Talk, b.who(it)
 		switch {
@@ -80,9 +80,9 @@ func (b *builder) noteUncertain() {
 		}
 	}
 
-	b.noteItems(lists.Where(b.calls, func(it *item) bool { return it.mayHideCall }), "call",
+	b.noteItems(lists.Filter(b.calls, func(it *pendingNode) bool { return it.mayHideCall }), "call",
 		"the wait before %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times")
-	b.noteItems(lists.Where(b.calls, func(it *item) bool { return it.isWaitAssumed }), "call",
+	b.noteItems(lists.Filter(b.calls, func(it *pendingNode) bool { return it.isWaitAssumed }), "call",
 		"a replay makes %s wait for a side call between two turns (first: %s): the recording cannot show whether the agent did")
 	b.noteItems(orphans, "call", "%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time")
 	b.noteItems(guessed, "call", "%s with an uncertain predecessor (first: %s): several calls gave the same outputs")

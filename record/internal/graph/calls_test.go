@@ -17,9 +17,9 @@ func callAt(startMs, endMs float64, fields string) *journal.Call {
 }
 
 // itemAt returns such a call as a placed item.
-func itemAt(startMs, endMs float64, fields string) *item {
+func itemAt(startMs, endMs float64, fields string) *pendingNode {
 	c := callAt(startMs, endMs, fields)
-	return &item{call: c, start: startMs, end: endMs, inputTokens: c.Input, outputTokens: c.Output, placed: 1, open: true, loader: &journal.Loader{}}
+	return &pendingNode{call: c, start: startMs, end: endMs, inputTokens: c.Input, outputTokens: c.Output, placed: 1, open: true, loader: &journal.Loader{}}
 }
 
 // journalOfCalls numbers calls from 1.

@@ -11,19 +11,19 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// content reads the tokens and the text of items from the journal. They are not kept in memory while the graph is
+// journalReader reads the tokens and the text of items from the journal. They are not kept in memory while the graph is
 // built.
-type content struct {
+type journalReader struct {
 	loader        *journal.Loader
-	bySeq         map[int64]*item
+	bySeq         map[int64]*pendingNode
 	holders       map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
 	recent        map[uint64]json.RawMessage // a small cache of those texts
 	input, output []uint32                   // buffers
 }
 
-func newContent(j *journal.Journal) *content {
-	return &content{
-		loader: j.NewLoader(), bySeq: map[int64]*item{},
+func newContent(j *journal.Journal) *journalReader {
+	return &journalReader{
+		loader: j.NewLoader(), bySeq: map[int64]*pendingNode{},
 		holders: map[uint64]*journal.Call{}, recent: map[uint64]json.RawMessage{},
 	}
 }
@@ -53,7 +53,7 @@ func (t *Task) Fill(i int, n *trace.Node) (err error) {
 }
 
 // fillCall adds the prompt, the output, the sampling parameters and the messages of a model call to its node.
-func (c *content) fillCall(n *trace.Node, it *item) (err error) {
+func (c *journalReader) fillCall(n *trace.Node, it *pendingNode) (err error) {
 	if it.prompt == hasIDs {
 		c.input = it.context(c.input, n.Keep, n.InputTokens)
 		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(c.input))
@@ -77,7 +77,7 @@ func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 
 // toolUse returns the arguments and the result of a tool call. The journal stores each message only once, so a result
 // that is not among the request's new messages is sought in earlier ones: first in those after the asker's request.
-func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
+func (c *journalReader) toolUse(u *toolUse) (args, result json.RawMessage) {
 	tools := c.loader.Text(u.asker.call).Talk.Tools
 	if u.index >= len(tools) { // the loader has failed
 		return nil, nil
@@ -94,7 +94,7 @@ func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
 
 // share notes that a call's line in the journal has the text of its system prompt or tool list. Later calls with the
 // same text store only its digest.
-func (c *content) share(call *journal.Call) {
+func (c *journalReader) share(call *journal.Call) {
 	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {
 			c.holders[s.Digest] = call
@@ -103,7 +103,7 @@ func (c *content) share(call *journal.Call) {
 }
 
 // shared returns the text with a digest, or nil.
-func (c *content) shared(digest uint64) json.RawMessage {
+func (c *journalReader) shared(digest uint64) json.RawMessage {
 	const remembered = 16
 	text, holder := c.recent[digest], c.holders[digest]
 	if text != nil || holder == nil {

@@ -11,18 +11,18 @@ import (
 // contact is a sign that an unnamed task and another one are parts of one job: a call of one started just after a call
 // of the other had ended.
 type contact struct {
-	firstCall *item // of the unnamed task
-	otherCall *item
+	firstCall *pendingNode // of the unnamed task
+	otherCall *pendingNode
 }
 
 // timeline holds all calls of a recording.
-type timeline struct{ byStart, byEnd []*item }
+type timeline struct{ byStart, byEnd []*pendingNode }
 
 // gatherTasks merges the tasks that only their timing connects. The steps of a workflow touch in every job, whereas
 // unrelated users do so by chance. So a contact counts only if most tasks of its kind have one.
 func (b *builder) gatherTasks() {
 	calls := timeline{b.calls, slices.SortedStableFunc(slices.Values(b.calls), byEnd)}
-	firstCalls := lists.Where(b.calls, (*item).opensUnnamedTask)
+	firstCalls := lists.Filter(b.calls, (*pendingNode).opensUnnamedTask)
 	var contacts []contact
 	for _, first := range firstCalls {
 		contacts = append(contacts, calls.contactsOf(first)...)
@@ -43,14 +43,14 @@ func (b *builder) gatherTasks() {
 		slices.Reverse(contacts)
 	}
 
-	b.noteItems(lists.Where(firstCalls, func(it *item) bool { return it.isGathered }), "conversation",
+	b.noteItems(lists.Filter(firstCalls, func(it *pendingNode) bool { return it.isGathered }), "conversation",
 		"%s joined the task of another agent by timing alone (first: %s): if they are separate jobs, give each a name")
 }
 
-func (it *item) opensUnnamedTask() bool { return it.family.unnamed && it.family.calls[0] == it }
+func (it *pendingNode) opensUnnamedTask() bool { return it.family.unnamed && it.family.calls[0] == it }
 
 // contactsOf returns the contacts at the start and at the end of the task that first opens, the closer one first.
-func (t timeline) contactsOf(first *item) (contacts []contact) {
+func (t timeline) contactsOf(first *pendingNode) (contacts []contact) {
 	startGapMs := math.Inf(1)
 	if n := t.countEndedBy(first.start); n > 0 {
 		previous := t.byEnd[n-1]
@@ -83,7 +83,7 @@ func (t timeline) contactsOf(first *item) (contacts []contact) {
 // withBranches gives the contact at a task's end also to the tasks that started together with it in the same wait, and
 // have no contact themselves. Of several parallel branches, only the slowest can touch the end of the wait.
 func (t timeline) withBranches(contacts []contact) []contact {
-	hasContact := map[*item]bool{}
+	hasContact := map[*pendingNode]bool{}
 	for _, c := range contacts {
 		hasContact[c.firstCall] = true
 	}
@@ -107,7 +107,7 @@ func (t timeline) withBranches(contacts []contact) []contact {
 
 // contactMs returns how soon after o's end a call that has waited from startMs to endMs must start to touch o. The limit
 // is at most a tenth of the mean time between the ends of other calls, so that chance contacts stay rare at any load.
-func (t timeline) contactMs(o *item, startMs, endMs float64) float64 {
+func (t timeline) contactMs(o *pendingNode, startMs, endMs float64) float64 {
 	limitMs := reactionMs(endMs - startMs)
 	sinceMs := min(o.start, startMs)
 	if otherEnds := t.countEndedBy(o.end) - t.countEndedBy(sinceMs) - 1; otherEnds > 0 {
@@ -121,12 +121,12 @@ func (t timeline) countEndedBy(ms float64) int {
 }
 
 // usualContacts keeps the contacts of those kinds of task of which most have one. A kind is a first call's preamble.
-func usualContacts(contacts []contact, firstCalls []*item) []contact {
+func usualContacts(contacts []contact, firstCalls []*pendingNode) []contact {
 	tasksByPreamble := map[preamble]int{}
 	for _, first := range firstCalls {
 		tasksByPreamble[preambleOf(first)]++
 	}
-	kindOf := func(first *item) preamble {
+	kindOf := func(first *pendingNode) preamble {
 		kind := preambleOf(first)
 		if tasksByPreamble[kind] == 1 {
 			kind.system = 1 // a system prompt may hold the text of one job, so all unique ones count as equal
@@ -136,7 +136,7 @@ func usualContacts(contacts []contact, firstCalls []*item) []contact {
 
 	// Each task starts with a vote against. What seems to be the start of a job, because another touches it, abstains.
 	const abstains, agrees = 1, 2
-	points := map[*family]int{}
+	points := map[*sessionTree]int{}
 	for _, c := range contacts {
 		points[c.firstCall.family] = agrees
 		points[c.otherCall.family] = max(points[c.otherCall.family], abstains)
@@ -151,7 +151,7 @@ func usualContacts(contacts []contact, firstCalls []*item) []contact {
 
 // arePeers reports whether two calls look like those of two users of one agent: they have the same model, system prompt
 // and tools, or at least the same non-empty list of tools.
-func arePeers(a, b *item) bool {
+func arePeers(a, b *pendingNode) bool {
 	p, q := preambleOf(a), preambleOf(b)
 	return p == q || (p.tools != 0 && p.tools == q.tools)
 }

@@ -10,37 +10,37 @@ import (
 
 // conversation is a set of calls that continue each other.
 type conversation struct {
-	firstCall  *item
-	latestCall *item // of the calls that have been read
+	firstCall  *pendingNode
+	latestCall *pendingNode // of the calls that have been read
 	// looseEnds holds the unquoted answers of the conversation's sub-agents, until its next call waits for them.
-	looseEnds []*item
+	looseEnds []*pendingNode
 }
 
 // launch says on whose behalf a call runs. It is zero for a main agent.
 type launch struct {
-	asker       *item  // the call that started the sub-agent
-	toolID      string // the asker's tool call that did so; "" if unknown
-	isDelegated bool   // the sub-agent's prompt is an argument of that tool call
-	isSummary   bool   // the answer comes back beside the results of the asker's tools, and not as one of them
+	asker       *pendingNode // the call that started the sub-agent
+	toolID      string       // the asker's tool call that did so; "" if unknown
+	isDelegated bool         // the sub-agent's prompt is an argument of that tool call
+	isSummary   bool         // the answer comes back beside the results of the asker's tools, and not as one of them
 }
 
 // callInputs is what a request shows about the calls before it.
 type callInputs struct {
 	launch
 	conversation  *conversation
-	inputs        []*item  // the calls whose output the request holds; the one that it continues comes first
-	isSpawned     bool     // a spawn mark has given it one of its inputs
-	newResults    []int    // indexes of the previous call's tool calls whose results the request brings
-	quotedResults []string // ids of the tool calls whose result is the answer of one of the inputs
-	isUserTurn    bool     // the request has a new user message
-	goesBack      bool     // its conversation has had other calls since the one that it continues
-	hasNewPrompt  bool     // it is the first call for the prompt that a tool call delegated
+	inputs        []*pendingNode // the calls whose output the request holds; the one that it continues comes first
+	isSpawned     bool           // a spawn mark has given it one of its inputs
+	newResults    []int          // indexes of the previous call's tool calls whose results the request brings
+	quotedResults []string       // ids of the tool calls whose result is the answer of one of the inputs
+	isUserTurn    bool           // the request has a new user message
+	goesBack      bool           // its conversation has had other calls since the one that it continues
+	hasNewPrompt  bool           // it is the first call for the prompt that a tool call delegated
 }
 
-func (it *item) opensConversation() bool { return it.conversation.firstCall == it }
+func (it *pendingNode) opensConversation() bool { return it.conversation.firstCall == it }
 
 // readInputs finds a call's conversation and its inputs. It makes no edges.
-func (b *builder) readInputs(it *item) {
+func (b *builder) readInputs(it *pendingNode) {
 	before := it.continues
 	// A sub-agent may begin with a copy of its parent's messages.
 	isFork := before != nil && b.counts[it.session] == 1 && it.parentSession == before.session
@@ -61,24 +61,24 @@ func (b *builder) readInputs(it *item) {
 }
 
 // readFirstCall reads the call that opens a conversation.
-func (b *builder) readFirstCall(it *item) {
+func (b *builder) readFirstCall(it *pendingNode) {
 	it.conversation = &conversation{firstCall: it}
 	from := b.origin(it)
-	it.inputs = lists.Where(from.calls, func(o *item) bool { return o.family == it.family })
+	it.inputs = lists.Filter(from.calls, func(o *pendingNode) bool { return o.family == it.family })
 	if from.asked != nil && from.asked.by.family == it.family {
 		it.takePrompt(from.asked)
 	}
 }
 
-func (it *item) takePrompt(d *delegation) {
+func (it *pendingNode) takePrompt(d *delegation) {
 	it.launch = launch{asker: d.by, toolID: d.tool, isDelegated: true}
 	it.hasNewPrompt = true
 }
 
 // readNextCall reads a call that continues the conversation of before.
-func (b *builder) readNextCall(it, before *item) {
+func (b *builder) readNextCall(it, before *pendingNode) {
 	it.conversation = before.conversation
-	it.inputs = []*item{before}
+	it.inputs = []*pendingNode{before}
 	if before.isDelegated {
 		it.launch = before.launch
 	}
@@ -99,7 +99,7 @@ func (b *builder) readNextCall(it, before *item) {
 	}
 
 	if it.isUserTurn && it.origin == nil && it.matchedBy != Dropped { // origin: the prompt was looked up before
-		isOtherAgent := func(by *item) bool { return by.family == it.family && by.conversation != it.conversation }
+		isOtherAgent := func(by *pendingNode) bool { return by.family == it.family && by.conversation != it.conversation }
 		if d := b.delegation(it, isOtherAgent); d != nil {
 			it.inputs = append(it.inputs, d.by)
 			it.takePrompt(d)
@@ -115,7 +115,7 @@ func (b *builder) readNextCall(it, before *item) {
 }
 
 // readNewMessages notes what a request brings after the response of before: a user message, or results of its tools.
-func (it *item) readNewMessages(before *item) {
+func (it *pendingNode) readNewMessages(before *pendingNode) {
 	talk := it.call.Talk.Joined()
 	if talk == nil {
 		return
@@ -131,29 +131,29 @@ func (it *item) readNewMessages(before *item) {
 
 // quoteAuthor returns the call whose answer an ongoing conversation quotes, or nil. Several calls may have said the
 // same, so it tries the likeliest first.
-func (b *builder) quoteAuthor(it *item, quote journal.Quote) *item {
+func (b *builder) quoteAuthor(it *pendingNode, quote journal.Quote) *pendingNode {
 	if quote.Arg != "" { // it repeats a tool argument, not the answer
 		return nil
 	}
 
 	before := it.continues
 	answer := b.bySeq[quote.Of].said()
-	isOwnAnswer := b.quoted(quote, func(o *item) bool { return o.conversation == it.conversation }) != nil
-	isExplained := isOwnAnswer || slices.ContainsFunc(it.inputs, func(o *item) bool { return o.said() == answer })
+	isOwnAnswer := b.quoted(quote, func(o *pendingNode) bool { return o.conversation == it.conversation }) != nil
+	isExplained := isOwnAnswer || slices.ContainsFunc(it.inputs, func(o *pendingNode) bool { return o.said() == answer })
 	// Another task needs more evidence than equal text, which unrelated users get too. Either it began while the
 	// conversation waited, or a message passes on all of a recent answer that nobody else gave.
 	isPassedOn := quote.Result == "" && !quote.Again && len(b.index.byAnswer[answer.digest]) == 1 &&
 		slices.Contains(it.call.Talk.Quotes, quote)
-	mayJoin := func(o *item) bool { return o.family.unnamed && !isOwnAnswer && it.evidence != Stated }
+	mayJoin := func(o *pendingNode) bool { return o.family.unnamed && !isOwnAnswer && it.evidence != Stated }
 
-	for _, isLikely := range []func(o *item) bool{
-		func(o *item) bool { return o.open && o.asker != nil && o.asker.conversation == it.conversation },
-		func(o *item) bool { return o.open && o.family == it.family },
-		func(o *item) bool { return o.open && mayJoin(o) && o.family.calls[0].start >= before.end },
-		func(o *item) bool { return o.family == it.family && !isExplained },
-		func(o *item) bool { return isPassedOn && mayJoin(o) && o.end > before.start },
+	for _, isLikely := range []func(o *pendingNode) bool{
+		func(o *pendingNode) bool { return o.open && o.asker != nil && o.asker.conversation == it.conversation },
+		func(o *pendingNode) bool { return o.open && o.family == it.family },
+		func(o *pendingNode) bool { return o.open && mayJoin(o) && o.family.calls[0].start >= before.end },
+		func(o *pendingNode) bool { return o.family == it.family && !isExplained },
+		func(o *pendingNode) bool { return isPassedOn && mayJoin(o) && o.end > before.start },
 	} {
-		fits := func(o *item) bool { return o.end <= it.start && isLikely(o) && !slices.Contains(it.inputs, o) }
+		fits := func(o *pendingNode) bool { return o.end <= it.start && isLikely(o) && !slices.Contains(it.inputs, o) }
 		if author := b.quoted(quote, fits); author != nil {
 			return author
 		}
@@ -163,7 +163,7 @@ func (b *builder) quoteAuthor(it *item, quote journal.Quote) *item {
 
 // addQuotedInput adds a call whose answer the request quotes: in the result of the tool call toolID, or in another
 // message if that is empty.
-func (it *item) addQuotedInput(author *item, toolID string) {
+func (it *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
 	before := it.continues
 	it.inputs = append(it.inputs, author)
 	if author.end > before.end || (author.open && author.isDelegated) { // otherwise a tool has only looked it up
@@ -184,7 +184,7 @@ func (it *item) addQuotedInput(author *item, toolID string) {
 }
 
 // toolIndex returns the index of a tool call id in o's response, or -1.
-func toolIndex(o *item, id string) int {
+func toolIndex(o *pendingNode, id string) int {
 	if o.call.Talk == nil || id == "" {
 		return -1
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // member returns a placed call of a session and family.
-func member(f *family, session string, startMs, endMs float64) *item {
+func member(f *sessionTree, session string, startMs, endMs float64) *pendingNode {
 	it := itemAt(startMs, endMs, ``)
 	it.session = session
 	it.family = f
@@ -19,16 +19,16 @@ func member(f *family, session string, startMs, endMs float64) *item {
 }
 
 func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testing.T) {
-	own, foreign := &family{}, &family{}
+	own, foreign := &sessionTree{}, &sessionTree{}
 	it := member(own, "a", 50, 60)
 	for name, c := range map[string]struct {
-		named []*item
+		named []*pendingNode
 		want  int // index, or -1
 	}{
-		"the latest":       {[]*item{member(own, "a", 0, 1), member(own, "a", 50, 70), member(own, "a", 51, 70), it}, 1},
-		"its own task":     {[]*item{member(foreign, "b", 0, 1), member(own, "a", 2, 3), member(foreign, "b", 4, 5)}, 1},
-		"another's latest": {[]*item{member(foreign, "b", 0, 1), member(foreign, "b", 4, 5)}, 1},
-		"an unplaced one":  {[]*item{member(nil, "a", 0, 1)}, -1},
+		"the latest":       {[]*pendingNode{member(own, "a", 0, 1), member(own, "a", 50, 70), member(own, "a", 51, 70), it}, 1},
+		"its own task":     {[]*pendingNode{member(foreign, "b", 0, 1), member(own, "a", 2, 3), member(foreign, "b", 4, 5)}, 1},
+		"another's latest": {[]*pendingNode{member(foreign, "b", 0, 1), member(foreign, "b", 4, 5)}, 1},
+		"an unplaced one":  {[]*pendingNode{member(nil, "a", 0, 1)}, -1},
 	} {
 		b := newBuilder(&journal.Journal{})
 		b.names["x"] = c.named
@@ -37,8 +37,8 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 }
 
 func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
-	f := &family{}
-	f.calls = []*item{member(f, "a", 0, 50), member(f, "a", 10, 20), member(f, "a", 30, 51), member(f, "b", 40, 50)}
+	f := &sessionTree{}
+	f.calls = []*pendingNode{member(f, "a", 0, 50), member(f, "a", 10, 20), member(f, "a", 30, 51), member(f, "b", 40, 50)}
 	f.nodes = append(slices.Clone(f.calls), member(f, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
 	b.families.bySession["a"] = f
@@ -56,15 +56,15 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 }
 
 func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
-	f := &family{}
-	f.calls = []*item{member(f, "a", 0, 50), member(f, "a", 10, 50), member(f, "b", 20, 60)}
+	f := &sessionTree{}
+	f.calls = []*pendingNode{member(f, "a", 0, 50), member(f, "a", 10, 50), member(f, "b", 20, 60)}
 	it := member(f, "a", 60, 70)
 	const inSession = `"who":{"session":"a"}`
 	r := built(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
 	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
-	tool := &item{after: []link{{from: f.calls[1]}}}
-	it.after = []link{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &item{}}}
+	tool := &pendingNode{after: []link{{from: f.calls[1]}}}
+	it.after = []link{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
 	expect.Near(t, "through a tool, the first of its session's last", it.followed().start, 10)
 	it.after = it.after[:1]
 	expect.Same(t, "none of another session", it.followed() == nil, true)
@@ -74,17 +74,17 @@ func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
 	first, together, last := itemAt(10, 10, ``), itemAt(10, 20, ``), itemAt(30, 40, ``)
 	together.wait(false, first)
 	last.wait(false, together)
-	expect.Same(t, "depends", []bool{last.dependsOn(first, map[*item]bool{}), first.dependsOn(last, map[*item]bool{})}, "[true false]")
+	expect.Same(t, "depends", []bool{last.dependsOn(first, map[*pendingNode]bool{}), first.dependsOn(last, map[*pendingNode]bool{})}, "[true false]")
 }
 
 func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
-	f := &family{}
-	run := func(session string, startMs, endMs float64) *item {
+	f := &sessionTree{}
+	run := func(session string, startMs, endMs float64) *pendingNode {
 		it := member(f, session, startMs, endMs)
 		it.mark = &journal.Mark{}
 		return it
 	}
-	order := taskOrder{markedRuns: []*item{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
+	order := taskOrder{markedRuns: []*pendingNode{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
 	order.markedRuns[4].open = false
 	runs := order.markedRunsBefore(member(f, "a", 50, 60), member(f, "a", 10, 20))
 	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].start), "1 10")
@@ -105,7 +105,7 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		c.offer.by = member(nil, "a", 0, 10)
 		b.offers[77] = []*delegation{&c.offer}
 		it := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
-		expect.Same(t, name, b.delegation(it, func(*item) bool { return true }) != nil, c.want)
+		expect.Same(t, name, b.delegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
 	}
 
 	b := newBuilder(&journal.Journal{})
@@ -113,7 +113,7 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		b.offers[77] = append(b.offers[77], &delegation{by: member(nil, session, 0, 10), dueMs: math.Inf(1)})
 	}
 	it := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
-	expect.Same(t, "the named parent's comes first", b.delegation(it, func(*item) bool { return true }).by.session, "a")
+	expect.Same(t, "the named parent's comes first", b.delegation(it, func(*pendingNode) bool { return true }).by.session, "a")
 }
 
 func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
@@ -123,9 +123,9 @@ func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
 		fits, want bool
 	}{{99, 1, true, true}, {100, 1, true, false}, {99, 0, true, false}, {99, 1, false, false}} {
 		b := newBuilder(&journal.Journal{})
-		b.bySeq[1] = &item{start: c.startMs, placed: c.placed}
+		b.bySeq[1] = &pendingNode{start: c.startMs, placed: c.placed}
 		it := itemAt(100, 200, `"talk":{"quotes":[{"of":1},{"of":9,"arg":"t"},{"of":1,"arg":"t"}]}`)
-		expect.Same(t, c, b.quotedArgument(it, func(*item) bool { return c.fits }) != nil, c.want)
+		expect.Same(t, c, b.quotedArgument(it, func(*pendingNode) bool { return c.fits }) != nil, c.want)
 	}
 }
 
@@ -175,19 +175,19 @@ func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
 	x.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
 	for roles, want := range map[string]bool{"uuu": true, "utuu": true, "uau": false, "uut": false, "uuau": false, "uu": false} {
 		talk := &journal.Talk{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
-		expect.Same(t, roles, x.dropped(talk, func(*item) bool { return true }) != nil, want)
+		expect.Same(t, roles, x.dropped(talk, func(*pendingNode) bool { return true }) != nil, want)
 	}
 }
 
 func TestAPrefixCountsOnlyAsFarAsEachBaseKeepsIt(t *testing.T) {
 	for kept, want := range map[int32]bool{3: true, 2: false} {
-		first := &item{family: &family{}, inputTokens: 3}
-		second := &item{family: &family{}, inputTokens: 9, extends: first, keep: kept}
-		found, _ := (&index{}).prefix(&item{inputTokens: 8, extends: second, keep: 5}, func(*item) bool { return true })
+		first := &pendingNode{family: &sessionTree{}, inputTokens: 3}
+		second := &pendingNode{family: &sessionTree{}, inputTokens: 9, extends: first, keep: kept}
+		found, _ := (&index{}).prefix(&pendingNode{inputTokens: 8, extends: second, keep: 5}, func(*pendingNode) bool { return true })
 		expect.Same(t, kept, found == first, want)
 	}
-	empty := &item{family: &family{}}
-	found, _ := (&index{}).prefix(&item{inputTokens: 8, extends: empty}, func(*item) bool { return true })
+	empty := &pendingNode{family: &sessionTree{}}
+	found, _ := (&index{}).prefix(&pendingNode{inputTokens: 8, extends: empty}, func(*pendingNode) bool { return true })
 	expect.Same(t, "an empty prompt", found == nil, true)
 }
 
@@ -202,20 +202,20 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 		{Call: "x", From: "header"}:                            "marked job",
 		{Session: "own"}:                                       "own ",
 	} {
-		got := b.who(&item{call: &journal.Call{Who: *who}})
+		got := b.who(&pendingNode{call: &journal.Call{Who: *who}})
 		expect.Same(t, *who, got.Session+" "+got.Task, want)
 	}
 }
 
 func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 	for unnamed, want := range map[[2]bool]bool{{true, true}: true, {true, false}: false, {false, true}: false} {
-		a, b := member(&family{unnamed: unnamed[0]}, "a", 0, 1), member(&family{unnamed: unnamed[1]}, "b", 0, 1)
-		b.family.nodes = []*item{b}
-		newBuilder(&journal.Journal{}).unite([]*item{a, b})
+		a, b := member(&sessionTree{unnamed: unnamed[0]}, "a", 0, 1), member(&sessionTree{unnamed: unnamed[1]}, "b", 0, 1)
+		b.family.nodes = []*pendingNode{b}
+		newBuilder(&journal.Journal{}).unite([]*pendingNode{a, b})
 		expect.Same(t, unnamed, a.family == b.family, want)
 	}
 	f := newFamilies()
-	f.of("s1", "s2", "").nodes = []*item{{}}
+	f.of("s1", "s2", "").nodes = []*pendingNode{{}}
 	name, of := f.anonymous("", "s1")
 	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.task, " ", of.unnamed), "s3 s2 false")
 }

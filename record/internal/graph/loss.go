@@ -12,7 +12,7 @@ import (
 
 // account counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
 // still holds a readable lookup for those ids, account also lists the lookup in Waiting.
-func (b *builder) account(it *item) {
+func (b *builder) account(it *pendingNode) {
 	r := b.recording
 	c := it.call
 	why := b.out[it]

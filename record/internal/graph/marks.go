@@ -49,7 +49,7 @@ func (b *builder) marks() {
 // toolStart begins a tool run.
 func (b *builder) toolStart(m *journal.Mark) {
 	session := cmp.Or(m.Session, m.Task)
-	it := &item{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, mark: m, open: true}
+	it := &pendingNode{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, mark: m, open: true}
 	b.claim(it, m.Tool)
 	it.order, b.tools = len(b.tools), append(b.tools, it)
 }
@@ -74,14 +74,14 @@ func (b *builder) note(format string, args ...any) {
 }
 
 // noteItems adds a warning about items, if there are any. The format takes their count with the noun, and the first id.
-func (b *builder) noteItems(items []*item, noun, format string) {
+func (b *builder) noteItems(items []*pendingNode, noun, format string) {
 	if len(items) > 0 {
 		b.note(format, human.Plural(len(items), noun), items[0].id)
 	}
 }
 
 // linkStated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name.
-func (b *builder) linkStated(it *item) {
+func (b *builder) linkStated(it *pendingNode) {
 	b.placeTools(it.start)
 	names := b.who(it).After
 	joins := b.joins[it.session]
@@ -98,7 +98,7 @@ func (b *builder) linkStated(it *item) {
 }
 
 // resolve looks up items by name. The name of a session means its last item.
-func (b *builder) resolve(it *item, names []string) (others []*item) {
+func (b *builder) resolve(it *pendingNode, names []string) (others []*pendingNode) {
 	for _, name := range names {
 		o := b.named(it, name)
 		if o == nil {
@@ -118,7 +118,7 @@ func (b *builder) resolve(it *item, names []string) (others []*item) {
 
 // named returns the latest placed item with a name that started no later than the item being placed. An item of the
 // same family is preferred.
-func (b *builder) named(it *item, name string) (found *item) {
+func (b *builder) named(it *pendingNode, name string) (found *pendingNode) {
 	for _, o := range b.names[name] {
 		if o == it || o.start > it.start || o.family == nil {
 			continue
@@ -131,7 +131,7 @@ func (b *builder) named(it *item, name string) (found *item) {
 }
 
 // lastOf returns a session's last item that had ended when the item being placed started.
-func (b *builder) lastOf(it *item, session string) (found *item) {
+func (b *builder) lastOf(it *pendingNode, session string) (found *pendingNode) {
 	fam := b.families.bySession[session]
 	if fam == nil {
 		return nil
@@ -149,20 +149,20 @@ func (b *builder) lastOf(it *item, session string) (found *item) {
 // call starting at the same time is placed after that call.
 func (b *builder) placeTools(at float64) {
 	n := sort.Search(len(b.waiting), func(i int) bool { return b.waiting[i].start > at })
-	due := slices.SortedFunc(slices.Values(b.waiting[:n]), func(a, b *item) int { return a.order - b.order })
+	due := slices.SortedFunc(slices.Values(b.waiting[:n]), func(a, b *pendingNode) int { return a.order - b.order })
 	for _, it := range due {
 		if !b.blocked(it) {
 			b.placeTool(it)
 		}
 	}
 	// A placed run has a family. The blocked ones stay at the front of the queue.
-	left := slices.DeleteFunc(b.waiting[:n], func(it *item) bool { return it.family != nil })
+	left := slices.DeleteFunc(b.waiting[:n], func(it *pendingNode) bool { return it.family != nil })
 	b.waiting = b.waiting[n-len(left):]
 	copy(b.waiting, left)
 }
 
 // blocked reports whether a tool run depends on a call that has started but is not yet placed.
-func (b *builder) blocked(it *item) bool {
+func (b *builder) blocked(it *pendingNode) bool {
 	for _, name := range it.mark.After {
 		if o := b.firstCalls[name]; o != nil && o.placed == 0 && o.start <= it.start {
 			return true
@@ -172,10 +172,10 @@ func (b *builder) blocked(it *item) bool {
 }
 
 // ownNames returns the client's name for a call and the server's response id.
-func (it *item) ownNames() []string { return []string{it.call.Who.Call, it.call.Response} }
+func (it *pendingNode) ownNames() []string { return []string{it.call.Who.Call, it.call.Response} }
 
 // placeTool finds a tool run's family and dependencies.
-func (b *builder) placeTool(it *item) {
+func (b *builder) placeTool(it *pendingNode) {
 	m := it.mark
 	if o := b.first(m.After); o != nil {
 		it.session = cmp.Or(it.session, o.session)
@@ -200,7 +200,7 @@ func (b *builder) placeTool(it *item) {
 }
 
 // first returns the first placed item with one of the names.
-func (b *builder) first(names []string) *item {
+func (b *builder) first(names []string) *pendingNode {
 	for _, name := range names {
 		for _, o := range b.names[name] {
 			if o.family != nil {
@@ -213,7 +213,7 @@ func (b *builder) first(names []string) *item {
 
 // linkSpawn applies a spawn mark to the first call of its session. A mark that names a dependency settles the call's
 // edges. Any other says only that the parent's latest call is among its causes.
-func (b *builder) linkSpawn(it *item) {
+func (b *builder) linkSpawn(it *pendingNode) {
 	s := b.spawns[it.session]
 	if s == nil || b.counts[it.session] > 1 || it.evidence == Stated || !it.opensConversation() {
 		return
@@ -229,7 +229,7 @@ func (b *builder) linkSpawn(it *item) {
 }
 
 // lastStarted returns the last call of a session that had started by a time, or nil.
-func (f *family) lastStarted(session string, ms float64) *item {
+func (f *sessionTree) lastStarted(session string, ms float64) *pendingNode {
 	for _, o := range slices.Backward(f.calls) {
 		if o.session == session && o.start <= ms {
 			return o

@@ -12,15 +12,15 @@ import (
 // Task is a task whose nodes lack their tokens and text. [Task.Fill] adds them.
 type Task struct {
 	trace.Task
-	items   []*item
-	content *content
+	items   []*pendingNode
+	content *journalReader
 }
 
 // group sorts all items into tasks, in release order, and counts them.
 func (b *builder) group() {
-	r, byFamily := b.recording, map[*family][]*item{}
-	var families []*family
-	slices.SortStableFunc(b.items, func(a, b *item) int { return cmp.Or(cmp.Compare(a.start, b.start), byPlacement(a, b)) })
+	r, byFamily := b.recording, map[*sessionTree][]*pendingNode{}
+	var families []*sessionTree
+	slices.SortStableFunc(b.items, func(a, b *pendingNode) int { return cmp.Or(cmp.Compare(a.start, b.start), byPlacement(a, b)) })
 	for _, it := range b.items {
 		if byFamily[it.family] == nil {
 			families = append(families, it.family)
@@ -42,7 +42,7 @@ func (b *builder) group() {
 }
 
 // add counts a task.
-func (s *Size) add(items []*item) {
+func (s *Size) add(items []*pendingNode) {
 	s.Tasks++
 	s.Nodes += len(items)
 	for _, it := range items {
@@ -68,7 +68,7 @@ func (r *Recording) Tasks(yield func(*Task) bool) {
 }
 
 // task converts a family's items to a task.
-func (r *Recording) task(items []*item) *Task {
+func (r *Recording) task(items []*pendingNode) *Task {
 	release := items[0].start
 	t := &Task{
 		Task:    trace.Task{ID: items[0].family.task, ReleaseMs: round(release - r.origin), Nodes: make([]trace.Node, len(items))},
@@ -103,7 +103,7 @@ func (r *Recording) task(items []*item) *Task {
 }
 
 // describeCall sets the node fields that only calls have.
-func (r *Recording) describeCall(n *trace.Node, it *item) {
+func (r *Recording) describeCall(n *trace.Node, it *pendingNode) {
 	c, d := it.call, n.Details
 	n.InputTokens, n.OutputTokens = it.inputTokens, it.outputTokens
 	if it.extends != nil {

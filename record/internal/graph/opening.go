@@ -22,7 +22,7 @@ type preamble struct {
 	system, tools uint64
 }
 
-func preambleOf(it *item) preamble {
+func preambleOf(it *pendingNode) preamble {
 	t := it.call.Talk
 	if it.held != nil {
 		return *it.held
@@ -35,7 +35,7 @@ func preambleOf(it *item) preamble {
 
 // inherit gives a call that continues a conversation on the server the system prompt and the tools of the previous
 // call, unless it sends its own. Anthropic's threads keep both, whereas OpenAI's stored responses do not.
-func (it *item) inherit() {
+func (it *pendingNode) inherit() {
 	if it.matchedBy != Response || wire.API(it.call.API) != wire.Messages {
 		return
 	}
@@ -100,25 +100,25 @@ const maxOpening = 1 << 24
 
 // openings remembers the prompts with which later ones may share a prefix.
 type openings struct {
-	earlier        map[*family]prefixIndex // the prompts of each task, and under nil those of all tasks
-	preambleTokens map[preamble]int32      // each preamble's length, as estimated in the first prompt that has it
-	blocks         bool                    // prompts may get block ids, since none has token ids
-	shared         bool                    // some prompt has a preamble or shares a block
+	earlier        map[*sessionTree]prefixIndex // the prompts of each task, and under nil those of all tasks
+	preambleTokens map[preamble]int32           // each preamble's length, as estimated in the first prompt that has it
+	blocks         bool                         // prompts may get block ids, since none has token ids
+	shared         bool                         // some prompt has a preamble or shares a block
 }
 
 // sharePrefixes estimates from the texts which prefix each prompt without token ids shares with an earlier prompt. A
 // prompt can extend an earlier call of its own task. Prompts of different tasks can share only through block ids.
 func (b *builder) sharePrefixes() {
-	if !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt != hasIDs }) {
+	if !slices.ContainsFunc(b.calls, func(it *pendingNode) bool { return it.prompt != hasIDs }) {
 		return
 	}
-	all := openings{earlier: map[*family]prefixIndex{}, preambleTokens: map[preamble]int32{}}
-	all.blocks = !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt == hasIDs })
+	all := openings{earlier: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}}
+	all.blocks = !slices.ContainsFunc(b.calls, func(it *pendingNode) bool { return it.prompt == hasIDs })
 	for _, it := range b.calls {
 		// A request that continues a conversation on the server has only the new part of its prompt.
 		isWhole := it.call.Talk != nil && it.call.Who.Previous == "" && it.matchedBy != Response
 		if isWhole && it.inputTokens >= blockSize && it.inputTokens <= maxOpening {
-			all.add(it, b.content)
+			all.add(it, b.journalReader)
 		}
 	}
 	for _, it := range b.calls {
@@ -134,7 +134,7 @@ func (b *builder) sharePrefixes() {
 
 // add finds what a prompt shares, and remembers the prompt for later ones. Tokens that the server reported as cached
 // count as shared, unless they were cached before the recording began, as when a hit covers a whole new preamble.
-func (s *openings) add(it *item, texts *content) {
+func (s *openings) add(it *pendingNode, texts *journalReader) {
 	m := s.longest(it, texts)
 	key := preambleOf(it)
 	length, known := s.preambleTokens[key]
@@ -161,7 +161,7 @@ func (s *openings) add(it *item, texts *content) {
 }
 
 // share lets a prompt start with the tokens of a match, unless the prompt keeps more tokens of its own conversation.
-func (s *openings) share(it *item, m match) {
+func (s *openings) share(it *pendingNode, m match) {
 	switch {
 	case m.with == nil || m.tokens < it.keep:
 	// Within a task, extend the match. A new conversation that shares no whole message prefers block ids.
@@ -181,7 +181,7 @@ func (s *openings) share(it *item, m match) {
 }
 
 // inherited returns how many tokens a prompt without block ids keeps of the prompt, not the output, that it extends.
-func (it *item) inherited() int32 {
+func (it *pendingNode) inherited() int32 {
 	if it.opening != nil || it.extends == nil {
 		return 0
 	}
@@ -192,7 +192,7 @@ func (it *item) inherited() int32 {
 // the prompt at the start of its chain of extensions, and are free. For the others, the later calls of that chain must
 // have block ids and so cease to extend one another. cost counts the output tokens that those calls could then not
 // reuse.
-func (it *item) blocksReach(tokens int32) (reach, cost int32) {
+func (it *pendingNode) blocksReach(tokens int32) (reach, cost int32) {
 	for reach = tokens; it.inherited() > 0; it = it.extends {
 		if it.inherited() < reach {
 			cost = min(maxOpening, cost+min(maxOpening, it.keep-it.inherited()))
@@ -204,7 +204,7 @@ func (it *item) blocksReach(tokens int32) (reach, cost int32) {
 
 // blocksOf returns the blocks of a prompt's first tokens. The prompts in which those tokens first appeared get block
 // ids too, if they have none yet, because a block is shared only if both sides have its id.
-func (s *openings) blocksOf(it *item, tokens int32) []blockRun {
+func (s *openings) blocksOf(it *pendingNode, tokens int32) []blockRun {
 	switch {
 	case tokens < blockSize || it.inputTokens > maxOpening: // the item is nil only for 0 tokens
 		return nil
@@ -218,7 +218,7 @@ func (s *openings) blocksOf(it *item, tokens int32) []blockRun {
 
 // open gives a prompt block ids: first the shared ones, and then ids of its own, from a scope that is unique to the
 // call.
-func (s *openings) open(it *item, shared []blockRun) {
+func (s *openings) open(it *pendingNode, shared []blockRun) {
 	s.shared = s.shared || len(shared) > 0
 	own := it.call.Body
 	if it.call.Talk != nil {
@@ -231,7 +231,7 @@ func (s *openings) open(it *item, shared []blockRun) {
 
 // preambleScope returns the scope for the blocks of a call's preamble. It hashes the text, so that other recordings get
 // the same block ids. A redacted recording has no text, and uses its digests, which match in no other recording.
-func (c *content) preambleScope(it *item) uint64 {
+func (c *journalReader) preambleScope(it *pendingNode) uint64 {
 	key := preambleOf(it)
 	system, tools := c.shared(key.system), c.shared(key.tools)
 	scope := token.Identity(key.model)

@@ -9,15 +9,15 @@ import (
 )
 
 // turn returns a prompt that keeps some tokens of an earlier call, which may be nil.
-func turn(tokens int32, extends *item, keep int32) *item {
-	return &item{call: &journal.Call{Seq: int64(tokens)}, family: &family{}, inputTokens: tokens, extends: extends, keep: keep}
+func turn(tokens int32, extends *pendingNode, keep int32) *pendingNode {
+	return &pendingNode{call: &journal.Call{Seq: int64(tokens)}, family: &sessionTree{}, inputTokens: tokens, extends: extends, keep: keep}
 }
 
 // threeTurns have 64, 128 and 256 tokens, and reuse 16 and 32 tokens of output.
-func threeTurns() []*item {
+func threeTurns() []*pendingNode {
 	first := turn(64, nil, 0)
 	second := turn(128, first, 64+16)
-	return []*item{first, second, turn(256, second, 128+32)}
+	return []*pendingNode{first, second, turn(256, second, 128+32)}
 }
 
 func TestSharingALaterTurnCostsTheOutputsThatItReuses(t *testing.T) {
@@ -80,8 +80,8 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 		keep         int32
 		system, want string
 	}{{0, "S", "true"}, {15, "T", "true"}, {16, "T", "false"}, {15, "S", "false"}} {
-		it := &item{call: chat("1", "S", "a"), family: &family{}, inputTokens: 32, keep: c.keep, extends: &item{call: chat("1", c.system, "a")}}
-		all := openings{earlier: map[*family]prefixIndex{}, preambleTokens: map[preamble]int32{}, blocks: true}
+		it := &pendingNode{call: chat("1", "S", "a"), family: &sessionTree{}, inputTokens: 32, keep: c.keep, extends: &pendingNode{call: chat("1", c.system, "a")}}
+		all := openings{earlier: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, blocks: true}
 		all.add(it, newContent(&journal.Journal{}))
 		expect.Same(t, c, it.opening != nil, c.want)
 	}

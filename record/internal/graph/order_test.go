@@ -215,7 +215,7 @@ func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {
 }
 
 func TestPeersShareTheirPreambleOrTheirTools(t *testing.T) {
-	withTools := func(system, tools int) *item {
+	withTools := func(system, tools int) *pendingNode {
 		return itemAt(0, 1, fmt.Sprintf(`"talk":{"system":{"digest":%d},"offered":{"digest":%d}}`, system, tools))
 	}
 	for c, want := range map[[4]int]bool{{1, 0, 1, 0}: true, {1, 0, 2, 0}: false, {1, 3, 2, 3}: true, {1, 3, 1, 4}: false} {

@@ -24,11 +24,11 @@ const pieceBytes = 64
 // each of which is a chained hash of everything up to that point, and the index maps a key to a recent prompt that has
 // it. A prompt is entered only to one key beyond what it shares, so text that occurs once takes no memory. The hashes
 // are never written to a file.
-type prefixIndex map[uint64]*item
+type prefixIndex map[uint64]*pendingNode
 
 // enter adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
 // the number of those keys, and whether the earlier prompt has further keys after them.
-func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, common int, goesOn bool) {
+func (x prefixIndex) enter(it *pendingNode, keysOf func(*pendingNode) []uint64) (with *pendingNode, common int, goesOn bool) {
 	own := keysOf(it)
 	known := len(own)
 	for known > 0 && x[own[known-1]] == nil {
@@ -37,7 +37,7 @@ func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, c
 	if known > 0 {
 		with = x[own[known-1]]
 		theirs := keysOf(with)
-		common = max(known, lists.Common(own, theirs)) // the two may agree beyond the keys that were entered
+		common = max(known, lists.CommonPrefixLen(own, theirs)) // the two may agree beyond the keys that were entered
 		goesOn = common < len(theirs)
 		if goesOn {
 			// Index the earlier prompt one key past the fork, so that a third prompt can tell the two apart.
@@ -52,7 +52,7 @@ func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, c
 
 // longest adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their equal
 // parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt has.
-func (x prefixIndex) longest(it *item, texts *content) (with *item, parts int) {
+func (x prefixIndex) longest(it *pendingNode, texts *journalReader) (with *pendingNode, parts int) {
 	with, parts, goesOn := x.enter(it, partKeys)
 	if parts < systemPart { // the model or the tools differ, so no text is compared
 		return with, parts
@@ -67,7 +67,7 @@ func (x prefixIndex) longest(it *item, texts *content) (with *item, parts int) {
 	case x[fork] == nil: // no other prompt goes on from here, as with a conversation's next turn, so no text is read
 		x[fork] = it
 	default:
-		with, _, _ = x.enter(it, func(o *item) []uint64 {
+		with, _, _ = x.enter(it, func(o *pendingNode) []uint64 {
 			return pieceKeys(fork, wire.Weighed(texts.part(o, parts), 2*pieceBytes)) // an image fills a piece
 		})
 	}
@@ -75,7 +75,7 @@ func (x prefixIndex) longest(it *item, texts *content) (with *item, parts int) {
 }
 
 // partKeys returns a prompt's keys by parts: key i is a hash of parts 0 to i.
-func partKeys(it *item) []uint64 {
+func partKeys(it *pendingNode) []uint64 {
 	p := preambleOf(it)
 	model := token.Identity(p.model)
 	tools := tasks.BlockID(model, p.tools)
@@ -96,7 +96,7 @@ func pieceKeys(first uint64, text []byte) []uint64 {
 }
 
 // part returns the text of a prompt's system prompt or of a later part. It is "" in a redacted recording.
-func (c *content) part(it *item, i int) string {
+func (c *journalReader) part(it *pendingNode, i int) string {
 	switch {
 	case i == systemPart:
 		return string(c.shared(preambleOf(it).system))

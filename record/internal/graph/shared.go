@@ -11,14 +11,14 @@ import (
 // and gets the same share of the prompt's tokens. Prompts are compared by parts: the model, the tools and the system
 // prompt, which together are the preamble, and then each message.
 type match struct {
-	with     *item // the earlier call; nil if nothing is shared
-	messages int   // the number of equal leading messages
-	tokens   int32 // the estimated length of the common prefix
+	with     *pendingNode // the earlier call; nil if nothing is shared
+	messages int          // the number of equal leading messages
+	tokens   int32        // the estimated length of the common prefix
 }
 
 // runsOf returns a digest for each prefix of a conversation: element i covers messages 0 to i. A prompt without
 // messages has one digest, that of the whole request.
-func runsOf(it *item) []uint64 {
+func runsOf(it *pendingNode) []uint64 {
 	if chain := it.call.Talk.Joined().Chain; len(chain) > 0 || it.call.Body == 0 {
 		return chain
 	}
@@ -27,8 +27,8 @@ func runsOf(it *item) []uint64 {
 
 // longest indexes a prompt, and returns the earlier prompt with the longest common prefix. A prompt of the same task
 // needs no block ids, so one of another task wins only if it shares over a block more, or alone has the same preamble.
-func (s *openings) longest(it *item, texts *content) (best match) {
-	scopes := []*family{it.family}
+func (s *openings) longest(it *pendingNode, texts *journalReader) (best match) {
+	scopes := []*sessionTree{it.family}
 	if s.blocks {
 		scopes = append(scopes, nil) // nil stands for all tasks
 	}
@@ -51,7 +51,7 @@ func (s *openings) longest(it *item, texts *content) (best match) {
 
 // measure estimates the common prefix of a new prompt and o's prompt, which have so many equal leading parts. It
 // returns no match if the new call already keeps about as much of its own previous turn, since that count is exact.
-func (s *openings) measure(it, o *item, parts int, texts *content) match {
+func (s *openings) measure(it, o *pendingNode, parts int, texts *journalReader) match {
 	m := match{with: o, messages: max(0, parts-preambleParts)}
 	var within int32                                    // common tokens in the first part that differs
 	if m.messages > 0 && m.messages == len(runsOf(o)) { // the new prompt starts with all of o's
@@ -75,13 +75,13 @@ func (s *openings) measure(it, o *item, parts int, texts *content) match {
 // hitsOwnHistory is for a prompt that shares no whole message with a recorded one. It reports whether the prompt has
 // earlier turns, and the server's cached tokens exceed the preamble and the first message by over a tenth, a margin for
 // the estimate. The conversation then began before the recording.
-func (c *content) hitsOwnHistory(it *item) bool {
+func (c *journalReader) hitsOwnHistory(it *pendingNode) bool {
 	first := it.tokensIn(it.call.Talk.Preamble + c.endOf(it, 0))
 	return strings.Contains(it.call.Talk.Joined().Roles, "a") && it.call.Cached > first+first/10
 }
 
 // tokensIn estimates the tokens in the first bytes of a call's conversation, assuming equal tokens per byte throughout.
-func (it *item) tokensIn(bytes int) int32 {
+func (it *pendingNode) tokensIn(bytes int) int32 {
 	total := it.call.Talk.Bytes
 	if total <= 0 || bytes <= 0 {
 		return 0
@@ -91,10 +91,10 @@ func (it *item) tokensIn(bytes int) int32 {
 
 // commonTokens estimates the tokens in the common prefix of two prompts with so many equal leading parts. within counts
 // the common tokens in the first differing part, and is 0 in a redacted recording, which has no text.
-func (c *content) commonTokens(it, o *item, parts int) (all, within int32) {
+func (c *journalReader) commonTokens(it, o *pendingNode, parts int) (all, within int32) {
 	t := it.call.Talk
 	own := wire.Weighed(c.part(it, parts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
-	common := lists.Common(own, wire.Weighed(c.part(o, parts), t.ImageBytes))
+	common := lists.CommonPrefixLen(own, wire.Weighed(c.part(o, parts), t.ImageBytes))
 	switch {
 	case parts == systemPart:
 		within = it.tokensIn(min(common, t.Preamble))
@@ -110,7 +110,7 @@ func (c *content) commonTokens(it, o *item, parts int) (all, within int32) {
 
 // holder returns the call whose line in the journal has message i of a conversation, and the message's index there. A
 // line omits its first Keep messages, which are those of the call Base.
-func (c *content) holder(it *item, i int) (*item, int) {
+func (c *journalReader) holder(it *pendingNode, i int) (*pendingNode, int) {
 	for range len(c.bySeq) { // bounded, in case a damaged journal has a cycle
 		t := it.call.Talk
 		base := c.bySeq[t.Base]
@@ -123,7 +123,7 @@ func (c *content) holder(it *item, i int) (*item, int) {
 }
 
 // endOf returns the bytes of a conversation's messages up to and including message i, or 0 if that is not known.
-func (c *content) endOf(it *item, i int) int {
+func (c *journalReader) endOf(it *pendingNode, i int) int {
 	if i < 0 {
 		return 0
 	}
@@ -135,7 +135,7 @@ func (c *content) endOf(it *item, i int) int {
 }
 
 // message returns the JSON of message i of a conversation, or "".
-func (c *content) message(it *item, i int) string {
+func (c *journalReader) message(it *pendingNode, i int) string {
 	o, at := c.holder(it, i)
 	if messages := c.loader.Text(o.call).Talk.Messages; at >= 0 && at < len(messages) {
 		return string(messages[at])

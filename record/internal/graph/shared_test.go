@@ -75,7 +75,7 @@ func oneByOne(calls ...*journal.Call) *Recording {
 }
 
 // promptOf returns a number for each token of a prompt. Equal tokens have equal numbers.
-func promptOf(it *item) (tokens []uint64) {
+func promptOf(it *pendingNode) (tokens []uint64) {
 	fill := func(end int32, id uint64) {
 		for len(tokens) < int(end) {
 			tokens = append(tokens, id)
@@ -192,12 +192,12 @@ func TestAPreambleIsKnownByItsTextOrElseByItsDigest(t *testing.T) {
 }
 
 func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
-	before := &item{call: with(`"model":"m","talk":{"system":{"digest":1},"offered":{"digest":2}}`, &journal.Call{})}
+	before := &pendingNode{call: with(`"model":"m","talk":{"system":{"digest":1},"offered":{"digest":2}}`, &journal.Call{})}
 	for _, c := range []struct {
 		api            wire.API
 		evidence, want string
 	}{{wire.Messages, Response, "{m 1 3}"}, {wire.Messages, Said, "{m 0 3}"}, {"chat", Response, "{m 0 3}"}} {
-		it := &item{continues: before, matchedBy: c.evidence, call: with(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
+		it := &pendingNode{continues: before, matchedBy: c.evidence, call: with(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
 		it.inherit()
 		expect.Same(t, c, preambleOf(it), c.want)
 	}
@@ -205,7 +205,7 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 
 func TestTokensAreInProportionToBytes(t *testing.T) {
 	for _, c := range [][3]int{{400, 100, 25}, {400, 7, 1}, {400, 500, 100}, {400, -8, 0}, {0, 100, 0}} {
-		it := &item{inputTokens: 100, call: &journal.Call{Talk: &journal.Talk{Bytes: c[0]}}}
+		it := &pendingNode{inputTokens: 100, call: &journal.Call{Talk: &journal.Talk{Bytes: c[0]}}}
 		expect.Same(t, c, it.tokensIn(c[1]), c[2])
 	}
 }
@@ -231,7 +231,7 @@ func TestKeptMessagesAreReadFromTheCallThatHoldsThem(t *testing.T) {
 
 func TestAPromptWithoutMessagesIsOneRun(t *testing.T) {
 	for fields, want := range map[string]string{`"body":7,"talk":{"chain":[1,2]}`: "[1 2]", `"body":7,"talk":{}`: "[7]", `"talk":{}`: "[]"} {
-		expect.Same(t, fields, runsOf(&item{call: with(fields, &journal.Call{})}), want)
+		expect.Same(t, fields, runsOf(&pendingNode{call: with(fields, &journal.Call{})}), want)
 	}
 }
 
@@ -242,7 +242,7 @@ func TestTextThatIsNotSharedTakesNoRoomInTheIndex(t *testing.T) {
 	for i := range turns { // the system prompt changes in each turn of a growing conversation
 		call := chat("1", string(rune('A'+i))+"SSSSSSSS", slices.Repeat([]string{"aaaa"}, 1+2*i)...)
 		texts.share(call)
-		index.longest(&item{call: call}, texts)
+		index.longest(&pendingNode{call: call}, texts)
 	}
 	if len(index) > 3*turns {
 		t.Errorf("%d keys for %d prompts", len(index), turns)

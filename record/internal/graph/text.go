@@ -37,7 +37,7 @@ type text struct {
 
 // text returns a call's conversation for the trace, or nil. The journal stores messages relative to any earlier call,
 // but the trace stores them relative to the call's predecessor in its task. call is it.call with its text loaded.
-func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
+func (c *journalReader) text(it *pendingNode, call *journal.Call) (json.RawMessage, error) {
 	t := call.Talk
 	hasText := t != nil && (len(t.Messages) > 0 || t.Prompt != "" || t.Reply != nil)
 	if !hasText {
@@ -47,7 +47,7 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	kept.SamplingVersion = call.SamplingVersion
 	o := it.followed()
 	if o != nil && o.call.Talk != nil {
-		kept.Keep = lists.Common(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
+		kept.Keep = lists.CommonPrefixLen(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
 	}
 	if kept.Keep > 0 {
 		kept.Extends = o.id
@@ -66,7 +66,7 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 }
 
 // changed returns a shared text if it differs from before, or an empty list if it was removed.
-func (c *content) changed(now, before journal.Shared) json.RawMessage {
+func (c *journalReader) changed(now, before journal.Shared) json.RawMessage {
 	switch {
 	case now.Digest == before.Digest:
 		return nil
@@ -78,7 +78,7 @@ func (c *content) changed(now, before journal.Shared) json.RawMessage {
 
 // messages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so they
 // are fetched from the call Base, and so on. Missing messages are null. call is it.call with its text loaded.
-func (c *content) messages(it *item, call *journal.Call, first int) []json.RawMessage {
+func (c *journalReader) messages(it *pendingNode, call *journal.Call, first int) []json.RawMessage {
 	all := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(it.call.Talk.Joined().Chain)))
 	end := len(all)
 	for range len(c.bySeq) { // bounded, in case a damaged journal has a cycle

@@ -21,7 +21,7 @@ const (
 )
 
 // measure sets a call's lengths and finds out whether its prompt has ids.
-func (b *builder) measure(it *item) {
+func (b *builder) measure(it *pendingNode) {
 	if it.prompt != unchecked {
 		return
 	}
@@ -60,11 +60,11 @@ func (b *builder) measure(it *item) {
 }
 
 // hasOutput reports whether the ids of a call's output are known.
-func (it *item) hasOutput() bool { return it.ids != nil && it.ids.OutputFrom != "" }
+func (it *pendingNode) hasOutput() bool { return it.ids != nil && it.ids.OutputFrom != "" }
 
 // contextTokens returns the length of a call's context: its prompt ids, followed by its output ids
 // if they are known.
-func (it *item) contextTokens() int32 {
+func (it *pendingNode) contextTokens() int32 {
 	switch {
 	case it.prompt != hasIDs:
 		return 0
@@ -75,7 +75,7 @@ func (it *item) contextTokens() int32 {
 }
 
 // sources returns the sources of a call's prompt and output ids; "" if they are missing.
-func (it *item) sources() (input, output string) {
+func (it *pendingNode) sources() (input, output string) {
 	if it.prompt == hasIDs {
 		input = it.ids.InputFrom
 	}
@@ -87,7 +87,7 @@ func (it *item) sources() (input, output string) {
 
 // context reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with the
 // call's output, then with the prompt's own ids, and then in the same way from the call's base.
-func (it *item) context(buffer []uint32, from, to int32) []uint32 {
+func (it *pendingNode) context(buffer []uint32, from, to int32) []uint32 {
 	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
 	for o := it; to > from; o = o.base {
 		if first := max(from, o.inputTokens); to > first {
@@ -108,7 +108,7 @@ func (it *item) context(buffer []uint32, from, to int32) []uint32 {
 
 // linkPrefix finds the call in the same task whose tokens a prompt extends. That is the journal's base, unless the base
 // is in another task or not in the trace. Otherwise the prompt keeps what it shares with the call that it follows.
-func (b *builder) linkPrefix(it *item) {
+func (b *builder) linkPrefix(it *pendingNode) {
 	if o := it.extends; o != nil && o.family == it.family && o.start < it.start {
 		return
 	}
@@ -128,7 +128,7 @@ func (b *builder) linkPrefix(it *item) {
 
 // followed returns the call whose conversation a call continues, or else the latest call of the same session among its
 // dependencies, looking through tool runs and waits.
-func (it *item) followed() (found *item) {
+func (it *pendingNode) followed() (found *pendingNode) {
 	if it.continues != nil {
 		return it.continues
 	}
@@ -145,7 +145,7 @@ func (it *item) followed() (found *item) {
 // kept estimates how many of o's tokens a prompt without ids starts with. A request that repeats o's conversation keeps
 // o's prompt, and also o's output if it repeats that verbatim. If the system prompt, the tools or earlier messages have
 // changed, the request keeps what the server reports as cached, unless [builder.sharePrefixes] finds more.
-func kept(it, o *item) int32 {
+func kept(it, o *pendingNode) int32 {
 	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, it.matchedBy) {
 		return 0
 	}
@@ -163,7 +163,7 @@ func kept(it, o *item) int32 {
 // lacksReasoning reports whether a prompt repeats o's answer without the reasoning that came first in o's output, and
 // so shares none of that output. Either the prompt is too short to hold the whole output, or the client sent the answer
 // back without reasoning (Stripped) and the server's cached tokens end within o's prompt.
-func lacksReasoning(it, o *item) bool {
+func lacksReasoning(it, o *pendingNode) bool {
 	now, then := it.call.Talk, o.call.Talk
 	known := now != nil && then != nil
 	reasoned := o.call.Hidden > 0 || known && then.Reasoned
@@ -173,7 +173,7 @@ func lacksReasoning(it, o *item) bool {
 }
 
 // repeats reports whether a request starts with all of o's request. The first request's Talk must be whole (Joined).
-func repeats(it, o *item) bool {
+func repeats(it, o *pendingNode) bool {
 	now, then := it.call.Talk, o.call.Talk
 	if it.matchedBy == ToolIDs && strings.HasPrefix(now.Roles, "t") { // OpenTelemetry may give only the new messages
 		return true
@@ -185,12 +185,12 @@ func repeats(it, o *item) bool {
 		return true
 	}
 	chain := then.Joined().Chain
-	return lists.Common(now.Chain, chain) == len(chain)
+	return lists.CommonPrefixLen(now.Chain, chain) == len(chain)
 }
 
 // common returns the length of the common prefix of a call's prompt and o's context.
-func (b *builder) common(it, o *item) int32 {
+func (b *builder) common(it, o *pendingNode) int32 {
 	end := min(it.inputTokens, o.contextTokens())
 	b.input, b.output = it.context(b.input, 0, end), o.context(b.output, 0, end)
-	return int32(lists.Common(b.input, b.output))
+	return int32(lists.CommonPrefixLen(b.input, b.output))
 }

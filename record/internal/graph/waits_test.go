@@ -23,7 +23,7 @@ func waitsOf(r *Recording, id string) string {
 }
 
 // edgesOf lists an item's edges. An inferred item that follows another agent's call has its own edges in brackets.
-func edgesOf(it *item) string {
+func edgesOf(it *pendingNode) string {
 	var edges []string
 	for _, l := range it.after {
 		edge := fmt.Sprint(l.from.id, "+", l.delayMs)
@@ -127,10 +127,10 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 func TestAHiddenToolRunTakesTheMedianOfItsOtherRuns(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
 	for _, ms := range []float64{40, 10, 30, 20} {
-		b.items = append(b.items, &item{kind: trace.Tool, name: "ls", start: 5, end: 5 + ms})
+		b.items = append(b.items, &pendingNode{kind: trace.Tool, name: "ls", start: 5, end: 5 + ms})
 	}
-	hidden := func(name string, untilMs float64) *item {
-		b.items = append(b.items, &item{kind: trace.Tool, name: name, start: 100, end: 100, inferred: &toolUse{hiddenUntilMs: untilMs}})
+	hidden := func(name string, untilMs float64) *pendingNode {
+		b.items = append(b.items, &pendingNode{kind: trace.Tool, name: name, start: 100, end: 100, inferred: &toolUse{hiddenUntilMs: untilMs}})
 		return b.items[len(b.items)-1]
 	}
 	long, short, unknown := hidden("ls", 500), hidden("ls", 115), hidden("cat", 500)
@@ -153,7 +153,7 @@ func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) 
 	for heardMs, want := range map[float64]string{100: "b", 99: "a"} {
 		first, hearer := itemAt(0, 100, alone), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
 		hearer.order = 1
-		f := newFuture([]*item{first, hearer}, map[int64]*item{1: first})
+		f := newFuture([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
 		expect.Same(t, heardMs, f.likeliest(first, []*delegation{{tool: "a", dueMs: 150}, {tool: "b", dueMs: 160}}).tool, want)
 	}
 }

@@ -81,7 +81,7 @@ type writer struct {
 	redacted bool
 	seq      int64
 	askedBy  map[string]string // tool call id → the call that requested it
-	talks    *chathistory.Book
+	talks    *chathistory.HistoryIndex
 	begun    map[string]bool // sessions of sub-agents
 	inside   map[*Span]bool  // tool runs in which models are called
 

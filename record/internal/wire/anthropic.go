@@ -24,7 +24,7 @@ var anthropic = dialect{
 			r.Session, r.Field = id, "metadata.user_id"
 		}
 	},
-	whole: func(body object, a *Reply) {
+	parseResponse: func(body object, a *Reply) {
 		a.head(body)
 		a.addUsage(body.get("usage"))
 		index := int64(0)

@@ -23,9 +23,9 @@ type dialect struct {
 	path string
 	// request parses the API-specific request fields.
 	request func(body object, r *Request)
-	// whole parses a non-streaming response, and event one stream event.
-	whole func(body object, a *Reply)
-	event func(data object, a *Reply)
+	// parseResponse parses a non-streaming response, and event one stream event.
+	parseResponse func(body object, a *Reply)
+	event         func(data object, a *Reply)
 }
 
 var dialects = map[API]*dialect{

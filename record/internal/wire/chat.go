@@ -16,8 +16,8 @@ var chat = dialect{
 			return true
 		})
 	},
-	whole: func(body object, a *Reply) { chatChunk(body, "message", a) },
-	event: func(data object, a *Reply) { chatChunk(data, "delta", a) },
+	parseResponse: func(body object, a *Reply) { chatChunk(body, "message", a) },
+	event:         func(data object, a *Reply) { chatChunk(data, "delta", a) },
 }
 
 var chatRoles = map[string]byte{"system": System, "developer": System, "assistant": Assistant, "tool": Tool, "function": Tool}

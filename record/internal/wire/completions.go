@@ -20,8 +20,8 @@ var completions = dialect{
 			r.promptList(prompt)
 		}
 	},
-	whole: completionChunk,
-	event: completionChunk,
+	parseResponse: completionChunk,
+	event:         completionChunk,
 }
 
 // promptList parses a prompt that is a list of ids or of prompts.

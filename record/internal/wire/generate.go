@@ -12,8 +12,8 @@ var generate = dialect{
 			r.Choices = int(n.Int())
 		}
 	},
-	whole: generateChunk,
-	event: generateChunk,
+	parseResponse: generateChunk,
+	event:         generateChunk,
 }
 
 // generateChunk parses a response or a stream event.

@@ -106,7 +106,7 @@ func (a *Reply) Whole(body []byte, ms float64) {
 	}
 	a.take(ms, func() {
 		if !a.refused(root) {
-			a.dialect.whole(root, a)
+			a.dialect.parseResponse(root, a)
 		}
 	})
 	a.Ended = a.Failure == ""

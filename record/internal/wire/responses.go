@@ -29,7 +29,7 @@ var responses = dialect{
 			r.setSession(key, "prompt_cache_key")
 		}
 	},
-	whole: func(body object, a *Reply) {
+	parseResponse: func(body object, a *Reply) {
 		a.response(body)
 		a.items(body.get("output"))
 	},

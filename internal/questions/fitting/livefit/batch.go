@@ -36,7 +36,7 @@ type batch struct {
 func (p *Probe) knowsLimit() bool {
 	s := &p.reported.Settings
 	listsArguments := s.Parallel.Tensor > 0 && s.Engine == "sglang"
-	return listsArguments || s.Args[limitArgument] != nil || p.given.Mentions(tunable.Sequences) || p.index.Batch.IsLimit
+	return listsArguments || s.Args[limitArgument] != nil || p.userConfig.Mentions(tunable.Sequences) || p.index.Batch.IsLimit
 }
 
 // plannedBurst returns the largest burst that is still to be sent. It has no clients if there is none.
@@ -44,7 +44,7 @@ func (p *Probe) plannedBurst(now serverinfo.Activity) Load {
 	l := Load{Name: "burst", Input: 8, Output: min(128, longestRequest(p.plan, p.Server.Context)/2)}
 	room := int(cacheShare*float64(cacheTokens(p.plan))) / (l.Input + l.Output)
 	size := min(largestBurst, cmp.Or(p.peak, largestBurst), room*ranksOf(p.plan))
-	canBeRead := now.ByStep && p.coversAll && len(p.plan.Pools) == 1
+	canBeRead := now.ByStep && p.metricsCoverAllRanks && len(p.plan.Pools) == 1
 	if canBeRead && !p.knowsLimit() && size > p.index.Batch.Tried {
 		l.Clients = size
 	}
@@ -52,7 +52,7 @@ func (p *Probe) plannedBurst(now serverinfo.Activity) Load {
 }
 
 // findLimit sends growing bursts, until one shows the limit, meets other traffic or is refused in part.
-func (p *Probe) findLimit(ctx context.Context, server *pages, largest Load, o Options) (batch, error) {
+func (p *Probe) findLimit(ctx context.Context, server *statusClient, largest Load, o Options) (batch, error) {
 	found := batch{Tried: largest.Clients}
 	l := largest
 	for size := firstBurst; !found.IsLimit && l.Requests < largest.Clients; size *= burstGrowth {
@@ -79,7 +79,7 @@ func (p *Probe) findLimit(ctx context.Context, server *pages, largest Load, o Op
 }
 
 // watch reads the server's activity until stop is called.
-func (p *pages) watch(ctx context.Context) (stop func() []serverinfo.Activity) {
+func (p *statusClient) watch(ctx context.Context) (stop func() []serverinfo.Activity) {
 	ctx, cancel := context.WithCancel(ctx)
 	var seen []serverinfo.Activity
 	var reader sync.WaitGroup

@@ -85,7 +85,7 @@ func TestAnApproximatedCacheIsTakenInTokens(t *testing.T) {
 	for tokens, want := range map[string]int{"2560000": 2560000, "null": cacheTokens(estimate)} {
 		args := map[string]json.RawMessage{"block_size": []byte("4"), "kv_cache_size_tokens": []byte(tokens)}
 		p := &Probe{Server: &Server{Settings: trace.Server{Engine: "vllm", BlockSize: 4, NumBlocks: 46812, Args: args}}}
-		expect.NoError(t, p.describe(given))
+		expect.NoError(t, p.mergeServerSettings(given))
 		if size := p.plan.Pools[0].Engine.BlockSize; cacheTokens(p.plan) != want || size == 4 {
 			t.Errorf("%s tokens reported: %d in blocks of %d, want %d", tokens, cacheTokens(p.plan), size, want)
 		}
@@ -96,9 +96,9 @@ func TestASimulatedServerTellsItsShareCheckpointAndCache(t *testing.T) {
 	const id = "RedHatAI/Qwen2.5-14B-Instruct-quantized.w8a8"
 	args := map[string]json.RawMessage{"model": []byte(`"` + id + `"`), "gpu_memory_utilization": []byte("0.3")}
 	p := &Probe{Server: &Server{Simulated: true, Settings: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: 600, Args: args}}}
-	expect.NoError(t, p.describe(baseOf(t, gpu, "engine.num_gpu_blocks=600")))
+	expect.NoError(t, p.mergeServerSettings(baseOf(t, gpu, "engine.num_gpu_blocks=600")))
 	expect.Same(t, "share", p.plan.Pools[0].MemoryShare(), 0.3)
-	expect.Same(t, "checkpoint", p.base.Fleet().Pools[0].Command().Model(), id)
-	expect.Same(t, "the size is a key", p.base.Mentions(tunable.Blocks), false)
+	expect.Same(t, "checkpoint", p.mergedConfig.Fleet().Pools[0].Command().Model(), id)
+	expect.Same(t, "the size is a key", p.mergedConfig.Mentions(tunable.Blocks), false)
 	expect.Same(t, "blocks", p.plan.Pools[0].Engine.NumGPUBlocks, 600)
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// describe completes a description with what the server reports, and refuses one with another engine, TP or model.
-func (p *Probe) describe(given *config.Base) (err error) {
+// mergeServerSettings completes a description with what the server reports, and refuses one with another engine, TP or model.
+func (p *Probe) mergeServerSettings(given *config.Base) (err error) {
 	report := &serverinfo.Report{Name: "The server", Server: p.Server.Settings}
 	if report.Parallel.Tensor == 0 { // its metrics do not tell replicas from ranks
 		report.Parallel.Data = 0
@@ -47,21 +47,21 @@ func (p *Probe) describe(given *config.Base) (err error) {
 		p.findings.Add("no_effect", "The server reports a GPU memory utilization of %s, which replaces the configured %s.", like[tunable.MemoryShare], share)
 		given = given.Without(tunable.MemoryShare) // the reported cache belongs to the reported share
 	}
-	p.base, err = fitting.Completed(given, report)
+	p.mergedConfig, err = fitting.MergeServerReport(given, report)
 	if err != nil {
 		return err
 	}
 	if given.Fixes(tunable.Blocks) {
-		p.observeCache(given, report)
+		p.preferReportedCache(given, report)
 	}
 	if !given.Mentions(tunable.Instances) { // the user must say that several are meant
-		p.base = p.base.Without(tunable.Instances)
+		p.mergedConfig = p.mergedConfig.Without(tunable.Instances)
 	}
-	p.plan, err = planOf(p.base)
+	p.plan, err = planOf(p.mergedConfig)
 	if err != nil {
 		return err
 	}
-	point, _ := p.base.Resolve() // it has a plan
+	point, _ := p.mergedConfig.Resolve() // it has a plan
 	differences, err := point.Differences(report)
 	for _, d := range differences {
 		if slices.Contains([]string{tunable.Engine, tunable.TensorParallel, tunable.Model}, d.Key) {
@@ -69,19 +69,19 @@ func (p *Probe) describe(given *config.Base) (err error) {
 				Remedy("Change it to %s, or check that --target names the right server.", d.Reported)
 		}
 	}
-	fitting.Doubt(report.Name, differences, &p.findings)
+	fitting.WarnOfDifferences(report.Name, differences, &p.findings)
 	return cmp.Or(err, p.checkFleet(p.plan), p.checkCache())
 }
 
-// observeCache drops the described size of the KV cache if the reported one can take its place. As a key of the
+// preferReportedCache drops the described size of the KV cache if the reported one can take its place. As a key of the
 // correction, a size would hold for every GPU and layout.
-func (p *Probe) observeCache(given *config.Base, report *serverinfo.Report) {
-	base, err := fitting.Completed(given.Without(tunable.Blocks), report)
+func (p *Probe) preferReportedCache(given *config.Base, report *serverinfo.Report) {
+	base, err := fitting.MergeServerReport(given.Without(tunable.Blocks), report)
 	if err != nil {
 		return
 	}
 	if plan, err := planOf(base); err == nil && plan.Pools[0].CacheOrigin() != "" {
-		p.base = base
+		p.mergedConfig = base
 		p.findings.Add("no_effect", "The server reports its KV cache, which replaces the configured %s.", tunable.Blocks)
 	}
 }
@@ -108,7 +108,7 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 		speculates = speculates || pool.Engine.Speculative != nil
 	}
 	reported := max(p.Server.Workers, p.Server.Settings.Parallel.Data)
-	p.coversAll = reported == ranks && p.Server.Workers <= 1 || ranks == 1
+	p.metricsCoverAllRanks = reported == ranks && p.Server.Workers <= 1 || ranks == 1
 	switch {
 	case speculates:
 		return usererr.New("--target cannot measure a server that uses speculative decoding").
@@ -155,15 +155,15 @@ func (p *Probe) checkCache() (err error) {
 	case pool.CacheOrigin() == "" && blocks > 0 && blocks != pool.Engine.NumGPUBlocks && len(described.Pools) == 1:
 		use = "The fit uses the server's, and later runs do not"
 		set := []keys.Assignment{keys.Assign("the server", tunable.Blocks, fmt.Sprint(blocks)).As(keys.Searched)}
-		if !p.base.Mentions(tunable.BlockSize) {
+		if !p.mergedConfig.Mentions(tunable.BlockSize) {
 			set = append(set, keys.Assign("the server", tunable.BlockSize, fmt.Sprint(blockSize)).As(keys.Searched))
 		}
-		p.base, _ = p.base.With(set...) // planOf reports a problem
-		p.plan, err = planOf(p.base)
+		p.mergedConfig, _ = p.mergedConfig.With(set...) // planOf reports a problem
+		p.plan, err = planOf(p.mergedConfig)
 		if err != nil {
 			return err
 		}
-		p.induced = slices.DeleteFunc(slices.Clone(p.plan.Findings), among(described.Findings))
+		p.blockOverrideFindings = slices.DeleteFunc(slices.Clone(p.plan.Findings), among(described.Findings))
 	}
 	p.compareCaches(int(estimate), cacheTokens(p.plan), use)
 	return nil

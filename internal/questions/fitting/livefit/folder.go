@@ -24,13 +24,13 @@ type index struct {
 	Outputs int64   `json:"output_tokens_counted"`
 	Started float64 `json:"process_start_time_seconds,omitempty"`
 	// Uncounted is set if nothing has shown how many instances answered.
-	Uncounted bool   `json:"instances_uncounted,omitempty"`
-	Batch     batch  `json:"batch,omitzero"`
-	Runs      []kept `json:"runs"`
+	Uncounted bool       `json:"instances_uncounted,omitempty"`
+	Batch     batch      `json:"batch,omitzero"`
+	Runs      []savedRun `json:"runs"`
 }
 
-// kept is a finished run.
-type kept struct {
+// savedRun is a finished run.
+type savedRun struct {
 	Load
 	AsText bool `json:"as_text,omitempty"` // the server took no token ids
 	// LagMs is the p90 of how late the client sent its requests.

@@ -29,16 +29,16 @@ type Probe struct {
 	Server *Server // with what was measured of its settings
 	Loads  []Load  // the last one is not fitted
 
-	dir       string
-	index     index
-	reported  *Server
-	given     *config.Base // the user's description
-	peak      int          // see [New]
-	base      *config.Base // the completed description
-	plan      *run.Plan
-	coversAll bool // the server's metrics are those of all described ranks
-	findings  metrics.Findings
-	induced   metrics.Findings // those that plan has only because it states the server's blocks
+	dir                   string
+	index                 index
+	reported              *Server
+	userConfig            *config.Base // the user's description
+	peak                  int          // see [New]
+	mergedConfig          *config.Base // the completed description
+	plan                  *run.Plan
+	metricsCoverAllRanks  bool // the server's metrics are those of all described ranks
+	findings              metrics.Findings
+	blockOverrideFindings metrics.Findings // those that plan has only because it states the server's blocks
 
 	predictedMs map[Load]float64 // the duration of each load that is to be measured
 }
@@ -46,7 +46,7 @@ type Probe struct {
 // New plans the measurement of a server that base describes. dir keeps the runs. peak is the number of clients of the
 // heavy load, which no other load exceeds, or 0 for the usual ones.
 func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
-	p = &Probe{reported: s, given: base, dir: dir, peak: peak}
+	p = &Probe{reported: s, userConfig: base, dir: dir, peak: peak}
 	p.index, err = readIndex(dir)
 	if err != nil {
 		return nil, err
@@ -60,13 +60,13 @@ func (p *Probe) complete(found batch) error {
 	describe := func(s *Server) error {
 		*p = Probe{
 			Server: s, Loads: p.Loads, dir: p.dir, index: p.index,
-			reported: p.reported, given: p.given, peak: p.peak, predictedMs: p.predictedMs,
+			reported: p.reported, userConfig: p.userConfig, peak: p.peak, predictedMs: p.predictedMs,
 		}
-		return p.describe(p.given)
+		return p.mergeServerSettings(p.userConfig)
 	}
 	s := p.reported
 	namesModel := s.Settings.Args["model"] != nil || s.Settings.Args["model_path"] != nil
-	if !namesModel && !p.given.Mentions(tunable.Model) { // a served name may be an alias, so the user's comes first
+	if !namesModel && !p.userConfig.Mentions(tunable.Model) { // a served name may be an alias, so the user's comes first
 		s = s.with("model", s.Model)
 	}
 	if found.IsLimit {
@@ -92,7 +92,7 @@ func (p *Probe) replan(found batch) (err error) {
 
 // Open returns the finished measurement in a folder, to be fitted without its server.
 func Open(base *config.Base, dir string) (p *Probe, err error) {
-	p = &Probe{given: base, dir: dir}
+	p = &Probe{userConfig: base, dir: dir}
 	p.index, err = readIndex(dir)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 }
 
 // send replays the warm-up, any bursts, and the missing loads.
-func (p *Probe) send(ctx context.Context, server *pages, burst Load, missing []Load, o Options) error {
+func (p *Probe) send(ctx context.Context, server *statusClient, burst Load, missing []Load, o Options) error {
 	warmUp, err := p.replay(ctx, server, warmUpFor(p.Loads), "", o)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (p *Probe) send(ctx context.Context, server *pages, burst Load, missing []L
 			return errors.Join(err, os.RemoveAll(dir))
 		}
 		p.index.Runs = append(p.index.Runs, r)
-		slices.SortFunc(p.index.Runs, func(a, b kept) int { return slices.Index(p.Loads, a.Load) - slices.Index(p.Loads, b.Load) })
+		slices.SortFunc(p.index.Runs, func(a, b savedRun) int { return slices.Index(p.Loads, a.Load) - slices.Index(p.Loads, b.Load) })
 		if err := p.index.write(p.dir); err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (p *Probe) announce(ctx context.Context, o Options) (missing []Load, err er
 	if err := p.replan(p.index.Batch); err != nil {
 		return nil, err
 	}
-	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r kept) bool {
+	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r savedRun) bool {
 		_, err := rundir.Open(filepath.Join(p.dir, r.Name))
 		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.accepts(r.Disturbed, o)
 	})
@@ -212,7 +212,7 @@ func (p *Probe) announce(ctx context.Context, o Options) (missing []Load, err er
 	p.predictedMs = map[Load]float64{}
 	for _, l := range p.Loads {
 		state := "kept in " + p.dir
-		if !slices.ContainsFunc(p.index.Runs, func(r kept) bool { return r.Load == l }) {
+		if !slices.ContainsFunc(p.index.Runs, func(r savedRun) bool { return r.Load == l }) {
 			ms, err := p.predictMs(ctx, l)
 			if err != nil {
 				return nil, err
@@ -229,7 +229,7 @@ func (p *Probe) announce(ctx context.Context, o Options) (missing []Load, err er
 }
 
 // replay sends a load, and writes its run to dir unless that is "".
-func (p *Probe) replay(ctx context.Context, server *pages, l Load, dir string, o Options) (kept, error) {
+func (p *Probe) replay(ctx context.Context, server *statusClient, l Load, dir string, o Options) (savedRun, error) {
 	s := live.Defaults()
 	s.Targets, s.Model = []string{p.Server.URL}, p.Server.Model
 	s.Tokens, s.Arrival = live.TokensLength, l.arrival()
@@ -241,16 +241,16 @@ func (p *Probe) replay(ctx context.Context, server *pages, l Load, dir string, o
 	o.Live.Out = dir
 	r, err := live.Prepare(ctx, s, l.trace(s.Run), o.Live)
 	if err != nil {
-		return kept{}, cmp.Or(ctx.Err(), err)
+		return savedRun{}, cmp.Or(ctx.Err(), err)
 	}
 	before := server.settled(ctx, isIdle)
 	result, err := r.Run(ctx)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
-		return kept{}, err
+		return savedRun{}, err
 	}
 	one := result.Repetitions[0]
 	if failed := one.Failures; failed.Calls > 0 {
-		return kept{}, failure(l, failed)
+		return savedRun{}, failure(l, failed)
 	}
 	other, now, err := p.otherTraffic(ctx, server, before, one.Summary.InputTokens, one.Summary.OutputTokens)
 	if err == nil && ctx.Err() == nil {
@@ -264,10 +264,10 @@ func (p *Probe) replay(ctx context.Context, server *pages, l Load, dir string, o
 			Remedy(waitOrInsist)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
-		return kept{}, err
+		return savedRun{}, err
 	}
 	o.Say(fmt.Sprintf("%s: done in %s", l.Name, human.Duration(one.Summary.DurationMs)))
-	return kept{Load: l, AsText: one.Fidelity.Text != nil, LagMs: float64(one.Lag.P90), Disturbed: other}, nil
+	return savedRun{Load: l, AsText: one.Fidelity.Text != nil, LagMs: float64(one.Lag.P90), Disturbed: other}, nil
 }
 
 // accepts reports whether a load counts, given the clause on what else the server did.
@@ -312,16 +312,16 @@ func (p *Probe) Prepare() (*fitting.Correction, error) {
 			disturbed = append(disturbed, r.Name)
 		}
 	}
-	if i := slices.IndexFunc(p.index.Runs, func(r kept) bool { return r.Disturbed != "" }); i >= 0 {
+	if i := slices.IndexFunc(p.index.Runs, func(r savedRun) bool { return r.Disturbed != "" }); i >= 0 {
 		found.Add("times_in_doubt", "Other traffic would be mistaken for slower forward passes in these loads: %s. During the first, the server %s.", human.Names(disturbed), p.index.Runs[i].Disturbed)
 	}
-	if r := slices.MaxFunc(p.index.Runs, func(a, b kept) int { return cmp.Compare(a.LagMs, b.LagMs) }); r.LagMs > live.DegradedMs {
+	if r := slices.MaxFunc(p.index.Runs, func(a, b savedRun) int { return cmp.Compare(a.LagMs, b.LagMs) }); r.LagMs > live.DegradedMs {
 		found.Add("times_in_doubt", "The client sent a tenth of the load %s at least %s late, which counts as the server's TTFT: delete %s, and measure from a machine with an idle core.",
 			r.Name, human.Duration(r.LagMs), p.dir)
 	}
-	c, err := fitting.PrepareReplays(p.base, replays)
+	c, err := fitting.PrepareReplays(p.mergedConfig, replays)
 	if err == nil {
-		c.Findings = slices.DeleteFunc(c.Findings, among(p.induced))
+		c.Findings = slices.DeleteFunc(c.Findings, among(p.blockOverrideFindings))
 		c.Findings.Join(found...)
 	}
 	return c, err

@@ -56,13 +56,13 @@ func TestReplicasMustBeTheDescribedInstancesOrRanks(t *testing.T) {
 		p := Probe{Server: &Server{Workers: c.workers}}
 		p.Server.Settings.Parallel.Data = c.ranks
 		err := p.checkFleet(plan)
-		expect.Says(t, c, fmt.Sprint(p.coversAll, err), c.want)
+		expect.Says(t, c, fmt.Sprint(p.metricsCoverAllRanks, err), c.want)
 	}
 }
 
 func TestOnlyAWholeIndexIsFittedWithoutItsServer(t *testing.T) {
-	for want, runs := range map[string][]kept{
-		"":                  slices.Repeat([]kept{{Load: Load{Name: "a", Clients: 1}}}, 5),
+	for want, runs := range map[string][]savedRun{
+		"":                  slices.Repeat([]savedRun{{Load: Load{Name: "a", Clients: 1}}}, 5),
 		"with 1 of 5 loads": {{Load: Load{Name: "a", Clients: 1}}},
 		"of 0 clients":      {{Load: Load{Name: "a"}}},
 		`run "../a"`:        {{Load: Load{Name: "../a", Clients: 1}}},
@@ -93,7 +93,7 @@ func TestCountersBeyondTheSlackOfALoadShowOtherTraffic(t *testing.T) {
 			}))
 			server := newPages("http://server", &s.options.Live)
 			defer server.client.Close()
-			p := Probe{Server: &Server{}, coversAll: true}
+			p := Probe{Server: &Server{}, metricsCoverAllRanks: true}
 			clause, _, err := p.otherTraffic(t.Context(), server, serverinfo.Activity{Known: true, Prompts: 700, Outputs: 300}, 2000, 1000)
 			expect.Says(t, c, fmt.Sprint(clause, "|", err), c.want)
 			expect.Same(t, c, clause == "", strings.HasPrefix(c.want, "|"))

@@ -55,17 +55,17 @@ func (s Server) with(name string, value any) *Server {
 	return &s
 }
 
-// pages fetches the pages of a server.
-type pages struct {
+// statusClient fetches the pages of a server.
+type statusClient struct {
 	client *wire.Client
 	url    string
 	header http.Header
 }
 
 // newPages uses the key and the dialer of o. The caller must close the client.
-func newPages(url string, o *live.Options) *pages {
+func newPages(url string, o *live.Options) *statusClient {
 	const timeout = 30 * time.Second
-	p := &pages{url: url, header: http.Header{}}
+	p := &statusClient{url: url, header: http.Header{}}
 	p.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
 	if o.Key != "" {
 		p.header.Set("Authorization", "Bearer "+o.Key)
@@ -74,7 +74,7 @@ func newPages(url string, o *live.Options) *pages {
 }
 
 // get returns a page, or nil if the server has none.
-func (p *pages) get(ctx context.Context, path string) []byte {
+func (p *statusClient) get(ctx context.Context, path string) []byte {
 	text, status, err := p.client.Get(ctx, p.url+path, p.header)
 	if err != nil || status != http.StatusOK {
 		return nil
@@ -82,7 +82,7 @@ func (p *pages) get(ctx context.Context, path string) []byte {
 	return text
 }
 
-func (p *pages) activity(ctx context.Context) serverinfo.Activity {
+func (p *statusClient) activity(ctx context.Context) serverinfo.Activity {
 	return serverinfo.ReadActivity(p.get(ctx, "/metrics"))
 }
 

@@ -28,7 +28,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // settled reads the server's activity until it is as wanted, or for two seconds.
-func (p *pages) settled(ctx context.Context, wanted func(serverinfo.Activity) bool) (a serverinfo.Activity) {
+func (p *statusClient) settled(ctx context.Context, wanted func(serverinfo.Activity) bool) (a serverinfo.Activity) {
 	for range readings {
 		if !sleep(ctx, pause) {
 			return a
@@ -43,7 +43,7 @@ func (p *pages) settled(ctx context.Context, wanted func(serverinfo.Activity) bo
 
 // pastStaleGauge reads on from a busy reading while the counters stand still. An idle SGLang kept its last number of
 // running requests for 30 s, until its pull requests 26495 and 31517.
-func (p *pages) pastStaleGauge(ctx context.Context, first serverinfo.Activity) serverinfo.Activity {
+func (p *statusClient) pastStaleGauge(ctx context.Context, first serverinfo.Activity) serverinfo.Activity {
 	const mostSeconds = 35
 	a := first
 	for range mostSeconds {
@@ -68,16 +68,16 @@ func (p *Probe) countsAll(a serverinfo.Activity) bool {
 	if a.Frontend {
 		return a.Outputs > 0
 	}
-	return a.Known && p.coversAll
+	return a.Known && p.metricsCoverAllRanks
 }
 
 // statesInstances reports whether the user has said how many instances answer.
 func (p *Probe) statesInstances() bool {
-	return len(p.plan.Pools) > 1 || fitting.StatesInstances(p.given)
+	return len(p.plan.Pools) > 1 || fitting.StatesInstances(p.userConfig)
 }
 
 // isBusy reports whether the server's metrics show work. It sends no request for tokens.
-func (p *pages) isBusy(ctx context.Context) bool {
+func (p *statusClient) isBusy(ctx context.Context) bool {
 	const more = 4 // readings; a short request can fall between two, but it moves the counters
 	first := p.pastStaleGauge(ctx, p.settled(ctx, isIdle))
 	busy := first.Busy
@@ -117,7 +117,7 @@ func slack(tokens int64) int64 { return 32 + tokens/100 }
 // on what else the server did, or "", and the last reading. If the counters lack tokens, the URL leads to several
 // servers, and that is an error.
 func (p *Probe) otherTraffic(
-	ctx context.Context, server *pages, before serverinfo.Activity, prompts, outputs int64,
+	ctx context.Context, server *statusClient, before serverinfo.Activity, prompts, outputs int64,
 ) (clause string, now serverinfo.Activity, err error) {
 	hasAll := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-slack(outputs) }
 	now = server.settled(ctx, func(a serverinfo.Activity) bool { return hasAll(a) && !a.Busy })

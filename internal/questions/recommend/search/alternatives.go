@@ -36,7 +36,7 @@ func (sel *Selection) sizeAlternatives(ctx context.Context, wanted func(*alterna
 // pools has been explored already.
 func (w *alternativeSearch) ofOtherValues() (all []rivalGroup) {
 	for _, v := range w.otherValues(w.best) {
-		has := w.given.tried.best(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
+		has := w.baseSearch.tried.best(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
 		anyFleetWillDo := v.axis == space.PoolsAxis || !w.isShown(v.axis)
 		explored := v.axis == tunable.GPU || has && anyFleetWillDo
 		if !explored {
@@ -53,7 +53,7 @@ func (w *alternativeSearch) measured() []rivalGroup {
 		return nil
 	}
 	unmeasuredPool := slices.ContainsFunc(w.space.Shapes(), func(h *space.Shape) bool { return h.Kind == space.OnePool && !h.IsMeasured() })
-	return []rivalGroup{{shapes: lists.Where(w.space.Shapes(), (*space.Shape).IsMeasured), shown: true, asked: unmeasuredPool}}
+	return []rivalGroup{{shapes: lists.Filter(w.space.Shapes(), (*space.Shape).IsMeasured), shown: true, asked: unmeasuredPool}}
 }
 
 // muchMore is the factor on the best cost above which a fleet that is not on the first screen is sized roughly.
@@ -88,7 +88,7 @@ func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err erro
 		if w.single != nil && len(space.OfKind(some, space.OnePool)) == len(some) && like.Kind != space.OnePool {
 			like = w.single
 		}
-		z := w.given.newSizer(l)
+		z := w.baseSearch.newSizer(l)
 		if !want.shown {
 			z.roughAbove = muchMore * w.best.Cost()
 		}
@@ -105,10 +105,10 @@ func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err erro
 		return nil
 	}
 	shapes := want.shapes
-	narrowed := lists.Where(shapes, func(h *space.Shape) bool { return w.scope.HasHeldValues(h, w.held, want.axis) })
+	narrowed := lists.Filter(shapes, func(h *space.Shape) bool { return w.scope.HasHeldValues(h, w.held, want.axis) })
 	if w.scope.Axes == nil && narrowed != nil && o != nil { // only the user's own grid is searched whole
 		shapes = narrowed
 	}
-	_, err = w.given.find(ctx, shapes, l.Below(o), cmp.Or(o, w.best))
+	_, err = w.baseSearch.find(ctx, shapes, l.Below(o), cmp.Or(o, w.best))
 	return err
 }

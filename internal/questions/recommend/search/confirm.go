@@ -59,13 +59,13 @@ func (s *Search) guessConfirmation(o *Outcome) {
 
 // needsNoCopies reports whether a fleet is exempt from the copies. None is once they have refuted the winner.
 func (sel *Selection) needsNoCopies(o *Outcome) bool {
-	return sel.stages[0].traffic.Copies.Exempts(o.Trial) && !sel.isRefuted(sel.given.Leader())
+	return sel.stages[0].traffic.Copies.Exempts(o.Trial) && !sel.isRefuted(sel.baseSearch.Leader())
 }
 
 // after returns the search of the last of so many stages, or for 0 that on the given traffic.
 func (sel *Selection) after(stages int) *Search {
 	if stages == 0 {
-		return sel.given
+		return sel.baseSearch
 	}
 	return sel.stages[stages-1]
 }
@@ -73,13 +73,13 @@ func (sel *Selection) after(stages int) *Search {
 // confirm returns the cheapest fleet that can win and that passes all stages, or nil. It considers the shapes that
 // have passed on the given traffic so far.
 func (sel *Selection) confirm(ctx context.Context) (*Outcome, error) {
-	if winner := sel.given.Leader(); winner != nil && sel.stages == nil {
-		sel.stages = sel.given.stagesOf(winner)
+	if winner := sel.baseSearch.Leader(); winner != nil && sel.stages == nil {
+		sel.stages = sel.baseSearch.stagesOf(winner)
 		sel.callsPerCopy = winner.Figure(summarykey.NumRequests)
 		sel.isLong = sel.stages != nil && sel.stages[0].traffic.Copies.PeriodMs >= sweep.LongerMs && winner.Reached()
-		defer sel.given.guess(sel.given.nearTies(winner)...)()
+		defer sel.baseSearch.guess(sel.baseSearch.nearTies(winner)...)()
 	}
-	for _, o := range sel.given.tried.cheapestSizes() {
+	for _, o := range sel.baseSearch.tried.cheapestSizes() {
 		sel.addFinalist(o, 0)
 	}
 	if err := sel.settleWinner(ctx); err != nil {
@@ -111,7 +111,7 @@ func (sel *Selection) TestRivals(ctx context.Context) error {
 // conclude records in a how the best fleet was confirmed, and returns that fleet. If best is nil because no fleet
 // holds, it records the refutation of the winner on the given traffic, and returns that one.
 func (sel *Selection) conclude(ctx context.Context, best *Outcome, a *study.Recommendation) (*Outcome, error) {
-	winner := sel.given.Leader()
+	winner := sel.baseSearch.Leader()
 	switch {
 	case sel.stages == nil:
 		return best, nil
@@ -185,7 +185,7 @@ func (sel *Selection) Size(ctx context.Context, s *Search, h *space.Shape, like 
 	if err != nil || o == nil {
 		return nil, err
 	}
-	return sel.given.Try(ctx, o.Candidate)
+	return sel.baseSearch.Try(ctx, o.Candidate)
 }
 
 // AtLeast returns a shape's run with the instances of another fleet, if o has fewer GPUs than

@@ -36,7 +36,7 @@ func TestAFleetThatReplacesARefutedWinnerIsNotExemptFromTheCopies(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	faster, err := sel.given.Try(t.Context(), sp.ShapesWith(larger.Name, "16384")[0].WithCounts(1))
+	faster, err := sel.baseSearch.Try(t.Context(), sp.ShapesWith(larger.Name, "16384")[0].WithCounts(1))
 	if err != nil || !faster.Passed || !sel.stages[0].traffic.Copies.Exempts(faster.Trial) {
 		t.Fatalf("one instance with the larger budget should pass and catch up: %v", err)
 	}

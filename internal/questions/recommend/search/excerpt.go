@@ -18,19 +18,19 @@ func (sel *Selection) explore(ctx context.Context, gpus int) (err error) {
 		return nil
 	}
 	lab := sel.scope.Lab
-	if every := lab.Thinning(lab.Trace(sel.scope.Base), sel.scope.Base.Written()); every > 0 && sel.given.takes(excerpts) {
-		err = sel.exploreExcerpt(ctx, newSelection(sel.given.on(sweep.Traffic{Every: every}), sel.effort), gpus)
+	if every := lab.Thinning(lab.Trace(sel.scope.Base), sel.scope.Base.Written()); every > 0 && sel.baseSearch.takes(excerpts) {
+		err = sel.exploreExcerpt(ctx, newSelection(sel.baseSearch.on(sweep.Traffic{Every: every}), sel.effort), gpus)
 	}
 	if err == nil && sel.excerpt == nil {
-		sel.reach, err = sel.given.Explore(ctx, gpus)
+		sel.reach, err = sel.baseSearch.Explore(ctx, gpus)
 	}
 	return err
 }
 
 // exploreExcerpt sizes the proposals on all of the traffic, and adopts the excerpt if the results agree.
 func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, gpus int) error {
-	e := proposer.given
-	proposed, err := proposer.propose(ctx, gpus, sel.given)
+	e := proposer.baseSearch
+	proposed, err := proposer.propose(ctx, gpus, sel.baseSearch)
 	if err != nil || proposed == nil || proposed.Status != study.OK {
 		return err
 	}
@@ -41,7 +41,7 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 		}
 	}
 	_, err = Each(ctx, sel.scope.Lab, proposals, func(ctx context.Context, o *Outcome) (*Outcome, error) {
-		return sel.given.Resize(ctx, o.Shape, o.Candidate, UpTo(sel.scope.MaxGPUs))
+		return sel.baseSearch.Resize(ctx, o.Shape, o.Candidate, UpTo(sel.scope.MaxGPUs))
 	})
 	if err != nil {
 		return err
@@ -52,13 +52,13 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 	sel.excerpt = e
 	sel.proposed = proposed.Key()
 	sel.reach = proposer.reach
-	sel.given.screening = e
+	sel.baseSearch.screening = e
 	return nil
 }
 
 // propose returns the best fleet on an excerpt, or else the closest, or nil. whole searches all of the traffic.
 func (sel *Selection) propose(ctx context.Context, gpus int, whole *Search) (best *Outcome, err error) {
-	sel.reach, err = sel.given.Explore(ctx, gpus)
+	sel.reach, err = sel.baseSearch.Explore(ctx, gpus)
 	if err == nil {
 		best, err = sel.confirm(ctx)
 	}
@@ -66,17 +66,17 @@ func (sel *Selection) propose(ctx context.Context, gpus int, whole *Search) (bes
 	case err != nil:
 		return nil, err
 	case best == nil:
-		return sel.given.closest(ctx)
+		return sel.baseSearch.closest(ctx)
 	}
 	defer whole.guess(best.Candidate)()
-	return sel.breakTies(ctx, best, sel.given.nearTies)
+	return sel.breakTies(ctx, best, sel.baseSearch.nearTies)
 }
 
 // agrees reports whether the leader on all of the traffic costs about as much as the proposed fleet, and fares about
 // as it does on the excerpt, or better although it passes there too.
 func (sel *Selection) agrees(ctx context.Context, e *Search, proposed *Outcome) (bool, error) {
 	const reuseApart = 0.1 // share of the prompt tokens; a sample cuts the conversations that no session names
-	best := sel.given.Leader()
+	best := sel.baseSearch.Leader()
 	if best == nil {
 		return !proposed.Passed, nil
 	}
@@ -107,7 +107,7 @@ func (sel *Selection) tolerance(o *Outcome) float64 {
 
 // OneFewer runs a fleet with one instance fewer, taken from the pool that can best spare it. It may return nil.
 func (sel *Selection) OneFewer(ctx context.Context, best *Outcome) (*Outcome, error) {
-	if s := sel.Uses().Checks; s != sel.given {
+	if s := sel.Uses().Checks; s != sel.baseSearch {
 		o, err := s.MostAttaining(ctx, withOneFewer(best.Candidate))
 		if err != nil || o == nil || !o.Passed { // a pass would contradict the whole log
 			return o, err
@@ -115,7 +115,7 @@ func (sel *Selection) OneFewer(ctx context.Context, best *Outcome) (*Outcome, er
 	}
 	list := withOneFewer(best.Candidate)
 	if sel.refuted > 0 && len(list) > 1 { // the given traffic shows the pool at a fraction of the cost
-		o, err := sel.given.MostAttaining(ctx, list)
+		o, err := sel.baseSearch.MostAttaining(ctx, list)
 		if err != nil {
 			return nil, err
 		}

@@ -105,9 +105,9 @@ func (sel *Selection) settleWinner(ctx context.Context) error {
 			return nil
 		}
 		err := sel.advance(ctx, k)
-		if err == nil && k.Outcome != nil && k.undersized && k.Cost() != sel.failedCost && sel.given.takes(equalNeighbours) {
+		if err == nil && k.Outcome != nil && k.undersized && k.Cost() != sel.failedCost && sel.baseSearch.takes(equalNeighbours) {
 			sel.failedCost = k.Cost()
-			err = sel.enter(ctx, sel.given.neighbours(k.Outcome))
+			err = sel.enter(ctx, sel.baseSearch.neighbours(k.Outcome))
 		}
 		if err != nil {
 			return err
@@ -149,6 +149,6 @@ func (sel *Selection) advance(ctx context.Context, k *finalist) error {
 	}
 	k.undersized = false
 	k.passed++
-	k.Outcome, err = sel.given.Try(ctx, o.Candidate)
+	k.Outcome, err = sel.baseSearch.Try(ctx, o.Candidate)
 	return err
 }

@@ -13,7 +13,7 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 	for instances, first := range map[int]float64{1: 150, 4: 125, 30: 110} {
 		for most := 100.0; most <= sweep.MostPercent; most += HeadroomStep {
 			var tried []float64
-			b, err := sel.given.BisectLoad(fared(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
+			b, err := sel.baseSearch.BisectLoad(fared(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
 				tried = append(tried, percent)
 				return sweep.VerdictOf(percent <= most), nil
 			})
@@ -63,7 +63,7 @@ func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
 
 		if minutes == 30 {
-			sel.excerpt = sel.given.on(sweep.Traffic{Every: 3})
+			sel.excerpt = sel.baseSearch.on(sweep.Traffic{Every: 3})
 			expect.Equal(t, "an excerpt is exempt", sel.Uses().Headroom == nil, true)
 		}
 	}

@@ -38,7 +38,7 @@ func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *
 	common := []string{"latency={model: fixed, prefill_ms: 1000, decode_ms: 0}", tunable.Router + "=round_robin", "sla.ttft_ms=1500"}
 	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: append(common, set...)})
 	expect.NoError(t, err)
-	lab := &sweep.Lab{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
+	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
 	expect.NoError(t, lab.Open(base, nil))
 	scope, err := space.NewScope(lab, space.Constraints{Base: base, Axes: axes, MaxGPUs: 32})
 	expect.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 // not lowered the attainment on the given traffic.
 func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []keys.Assignment) (bool, error) {
 	c := best.AuxiliaryWith(change...).WithCounts(best.Counts...)
-	o, err := sel.given.Try(ctx, c)
+	o, err := sel.baseSearch.Try(ctx, c)
 	if err != nil || !o.Passed {
 		return false, err
 	}

@@ -37,11 +37,11 @@ func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
 // Last come the gaps. If a shape mostly misses TTFT with a budget of 512 tokens and TPOT with 2,048, it may meet
 // both with 1,024, so that budget gets such a trial too.
 func (m *minimizer) run(ctx context.Context, shapes []*space.Shape, l Limit, fromGPUs int) error {
-	initial := lists.Where(shapes, (*space.Shape).IsInitial)
+	initial := lists.Filter(shapes, (*space.Shape).IsInitial)
 	most := l.reach(shapes)
 	for turn, gpus := 0, max(1, fromGPUs); m.best == nil && gpus < most; turn++ {
 		size := Limit{gpus, l.cost}
-		fitting := lists.Where(initial, func(h *space.Shape) bool { return size.admits(space.Smallest(h)) })
+		fitting := lists.Filter(initial, func(h *space.Shape) bool { return size.admits(space.Smallest(h)) })
 		if m.search.takes(fewAtASize) {
 			fitting = inTurn(fitting, turn)
 		}
@@ -50,7 +50,7 @@ func (m *minimizer) run(ctx context.Context, shapes []*space.Shape, l Limit, fro
 		}
 		gpus *= 2
 	}
-	others := lists.Where(shapes, func(h *space.Shape) bool { return !h.IsInitial() })
+	others := lists.Filter(shapes, func(h *space.Shape) bool { return !h.IsInitial() })
 	if err := m.improve(ctx, slices.Concat(m.defaultsFirst(initial), others), l); err != nil {
 		return err
 	}

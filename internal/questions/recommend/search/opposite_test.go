@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func withCalls(calls int, harder bool) *sweep.Opposite {
-	return &sweep.Opposite{Name: "other", Harder: harder, Set: []keys.Assignment{space.Assign("limits.requests", calls)}}
+func withCalls(calls int, harder bool) *sweep.SensitivityCase {
+	return &sweep.SensitivityCase{Name: "other", Harder: harder, Set: []keys.Assignment{space.Assign("limits.requests", calls)}}
 }
 
 func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 	sel, small := smallBurst(t, 1)
-	fleet, err := sel.given.Try(t.Context(), small.WithCounts(1))
+	fleet, err := sel.baseSearch.Try(t.Context(), small.WithCounts(1))
 	expect.NoError(t, err)
 	for _, c := range []struct {
 		given, opposite int
@@ -28,7 +28,7 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 	} {
 		fleet.Counts = []int{c.given}
 		fleet.GPUs = new(float64(c.given))
-		opposite := &sweep.Opposite{Harder: c.opposite > c.given}
+		opposite := &sweep.SensitivityCase{Harder: c.opposite > c.given}
 		needing(sel.Under(opposite, fleet), small, c.opposite)
 		d, err := sel.Moves(t.Context(), opposite, fleet, true, UpTo(32))
 		expect.NoError(t, err)
@@ -39,7 +39,7 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 
 func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
 	sel, small, _ := burst(t, 1)
-	fleet, err := sel.given.Try(t.Context(), small.WithCounts(1))
+	fleet, err := sel.baseSearch.Try(t.Context(), small.WithCounts(1))
 	expect.NoError(t, err)
 	d, err := sel.Moves(t.Context(), withCalls(6, true), fleet, true, UpTo(32))
 	expect.NoError(t, err)
@@ -64,12 +64,12 @@ func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
 		{700, 1.3, "small[6]"}, // but a change for the worse saves nothing
 		{1600, 1.6, "none"},
 	} {
-		best, err := sel.given.Try(t.Context(), small.WithCounts(6))
+		best, err := sel.baseSearch.Try(t.Context(), small.WithCounts(6))
 		expect.NoError(t, err)
 		change := func(*sweep.Point) []keys.Assignment {
 			return []keys.Assignment{space.Assign("latency.prefill_ms", c.prefillMs)}
 		}
-		o, err := sel.SizeWith(t.Context(), sel.given, best, change, c.size, UpTo(6))
+		o, err := sel.SizeWith(t.Context(), sel.baseSearch, best, change, c.size, UpTo(6))
 		expect.NoError(t, err)
 		expect.Same(t, c, fleetIn(o), c.want)
 	}
@@ -80,9 +80,9 @@ func TestTheHighestLoadUnderAnOppositeMayNeedAnotherLayout(t *testing.T) {
 	sp := gridSpace(t, layouts, 48, 0, "arrival={mode: concurrency, concurrency: 2}")
 	sp.Scope().MaxGPUs = 4
 	sel := NewSelection(sp, Effort{})
-	fleet, err := sel.given.Try(t.Context(), sp.Shapes()[0].WithCounts(2))
+	fleet, err := sel.baseSearch.Try(t.Context(), sp.Shapes()[0].WithCounts(2))
 	expect.NoError(t, err)
-	d, err := sel.LoadUnder(t.Context(), &sweep.Opposite{Name: "same"}, fleet, sweep.Concurrency, 2, 2)
+	d, err := sel.LoadUnder(t.Context(), &sweep.SensitivityCase{Name: "same"}, fleet, sweep.Concurrency, 2, 2)
 	expect.NoError(t, err)
 	// 3 slots fail on two instances and hold on four, 6 hold only on the large ones, and 12, 8 and 7 fail there.
 	expect.Same(t, "dependence", fmt.Sprint(d.Moves, *d.Load, d.Changes, d.Trials), "true 6 map[layout:large] 7")

@@ -36,7 +36,7 @@ func shares(gpus int) [2]int { return [2]int{space.Prefill: gpus / 2, space.Deco
 func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l Limit, gpus [2]int, guess guesser) (best *Outcome, err error) {
 	for _, own := range space.Combinable(pairs) {
 		p := &pairSearch{search: s, limit: l.Below(best), guess: guess}
-		p.pairs = lists.Where(own, func(h *space.Shape) bool { return p.limit.admits(space.Smallest(h)) })
+		p.pairs = lists.Filter(own, func(h *space.Shape) bool { return p.limit.admits(space.Smallest(h)) })
 		if best != nil {
 			gpus = best.PoolSizes()
 		}

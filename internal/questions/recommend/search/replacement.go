@@ -14,8 +14,8 @@ import (
 func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearer = 1.1
 	best, err := sel.confirm(ctx)
-	first := sel.given.Leader()
-	if err != nil || sel.refuted == 0 || !costsMore(best, first) || !sel.given.takes(secondSearch) {
+	first := sel.baseSearch.Leader()
+	if err != nil || sel.refuted == 0 || !costsMore(best, first) || !sel.baseSearch.takes(secondSearch) {
 		return best, err
 	}
 	isMuchDearer := best == nil || best.Cost() > muchDearer*first.Cost()
@@ -26,7 +26,7 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	cells := space.GroupBy(sel.space.Likely(), func(h *space.Shape) space.Cell { return h.Cell })
 	var open []*space.Shape
 	for _, own := range cells {
-		hasPassed := costsMore(best, sel.given.tried.best(inCell(own[0].Cell)))
+		hasPassed := costsMore(best, sel.baseSearch.tried.best(inCell(own[0].Cell)))
 		deservesSecondSearch := isMuchDearer && !sel.searchedAgain && hasPassed
 		hasUntriedSizes := sel.reach[own[0].Cell] < l.reach(own)
 		if deservesSecondSearch || hasUntriedSizes {
@@ -34,9 +34,9 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 		}
 	}
 	sel.searchedAgain = sel.searchedAgain || isMuchDearer
-	s := sel.given.on(sel.after(sel.rivalStages()).traffic)
+	s := sel.baseSearch.on(sel.after(sel.rivalStages()).traffic)
 	if !sel.isTooShort {
-		s.ofPools = sel.given.apart()
+		s.ofPools = sel.baseSearch.apart()
 	}
 	o, err := s.find(ctx, open, l, cmp.Or(best, first))
 	if err != nil {
@@ -46,7 +46,7 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 		sel.reach[own[0].Cell] = max(sel.reach[own[0].Cell], l.Below(o).reach(own))
 	}
 	if o != nil {
-		sel.addFinalist(sel.given.tried.get(o.Candidate), sel.rivalStages())
+		sel.addFinalist(sel.baseSearch.tried.get(o.Candidate), sel.rivalStages())
 	}
 	return sel.confirm(ctx)
 }

@@ -29,15 +29,15 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 		{first: 8, final: 14, searchedAgain: true, isTooShort: true},
 	} {
 		sel := NewSelection(sp, Effort{})
-		needing(sel.given, single, c.first)
-		copies := sel.given.on(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
+		needing(sel.baseSearch, single, c.first)
+		copies := sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
 		sel.stages = []*Search{needing(copies, single, c.final)}
 		expect.NoError(t, sel.explore(t.Context(), 0))
 		expect.Same(t, "reach before", sel.reach[pair.Cell], c.first)
-		trials := sel.given.trials()
+		trials := sel.baseSearch.trials()
 		best, err := sel.cheapestHolding(t.Context())
 		expect.NoError(t, err)
-		expect.Same(t, "larger pools have run", sel.given.trials() > trials, true)
+		expect.Same(t, "larger pools have run", sel.baseSearch.trials() > trials, true)
 		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.reach[pair.Cell]}, []int{c.final, c.final})
 		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTooShort}, []bool{c.searchedAgain, c.isTooShort})
 		expect.NoError(t, (&finisher{Selection: sel}).exploreDearerSplits(t.Context()))
@@ -77,7 +77,7 @@ func TestOnlyABriefAnswerWithATightLimitSkipsTheFullLoadOfSideRows(t *testing.T)
 	}{{11_000, 20, true, true}, {12_000, 20, true, false}, {11_000, 19, true, false}, {11_000, 20, false, false}} {
 		sel := NewSelection(gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs)), Effort{})
 		sel.roughSides = c.isBrief
-		sel.stages = []*Search{sel.given.on(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
+		sel.stages = []*Search{sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
 		expect.Same(t, c, []bool{sel.Uses().Rivals.traffic.NoFullLoad, sel.Uses().Headroom.traffic.NoFullLoad}, []bool{c.skips, false})
 	}
 }

@@ -55,7 +55,7 @@ func (sel *Selection) shownRivals() []func(*Outcome) bool {
 	for _, axis := range sel.space.Axes() {
 		for _, v := range axis.Values {
 			if sel.isShown(axis.Name) || axis.Name == space.PoolsAxis {
-				list = append(list, sel.given.withValue(value{axis.Name, v.Label}))
+				list = append(list, sel.baseSearch.withValue(value{axis.Name, v.Label}))
 			}
 		}
 	}
@@ -66,7 +66,7 @@ func (sel *Selection) shownRivals() []func(*Outcome) bool {
 func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	list := []study.Alternative{}
 	for _, v := range sel.otherValues(best) {
-		o := sel.cheapestWith(sel.given.withValue(v))
+		o := sel.cheapestWith(sel.baseSearch.withValue(v))
 		list = append(list, study.Alternative{
 			Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
 			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(),

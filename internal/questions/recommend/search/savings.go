@@ -75,6 +75,6 @@ func (sel *Selection) priceLevers(ctx context.Context, sp *space.Space, l Limit,
 
 // HeldValues returns the values that a short search holds constant. best may be nil.
 func (sel *Selection) HeldValues(best *Outcome) space.Labels {
-	single := sel.given.tried.best(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+	single := sel.baseSearch.tried.best(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
 	return sel.scope.HeldValues(shapeOf(best), shapeOf(single))
 }

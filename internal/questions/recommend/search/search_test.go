@@ -41,7 +41,7 @@ func spaceOf(t *testing.T, rows []string, also sweep.Grid, set ...string) *space
 	check(os.WriteFile(path, []byte(text), 0o666))
 	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: set})
 	check(err)
-	lab := &sweep.Lab{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: 0.9}}
+	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: 0.9}}
 	check(lab.Open(base, nil))
 	scope, err := space.NewScope(lab, space.Constraints{Base: base, Also: also, MaxGPUs: 32})
 	check(err)

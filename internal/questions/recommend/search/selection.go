@@ -27,8 +27,8 @@ type Selection struct {
 	space  *space.Space
 	effort Effort
 
-	given *Search            // on the given traffic
-	reach map[space.Cell]int // the result of [Search.Explore]
+	baseSearch *Search            // on the given traffic
+	reach      map[space.Cell]int // the result of [Search.Explore]
 
 	// OnConfirmed, if set, hears of the cheapest fleet that holds after each confirmation, and of its longer run, which
 	// may be nil. A later step may find another fleet.
@@ -65,14 +65,14 @@ func NewSelection(sp *space.Space, effort Effort) *Selection {
 }
 
 func newSelection(s *Search, effort Effort) *Selection {
-	return &Selection{scope: s.scope, space: s.space, effort: effort, given: s.withScreening(), entered: map[space.CandidateKey]bool{}}
+	return &Selection{scope: s.scope, space: s.space, effort: effort, baseSearch: s.withScreening(), entered: map[space.CandidateKey]bool{}}
 }
 
 // Space returns the shapes among which the selection picks.
 func (sel *Selection) Space() *space.Space { return sel.space }
 
 // Given returns the search on the given traffic.
-func (sel *Selection) Given() *Search { return sel.given }
+func (sel *Selection) Given() *Search { return sel.baseSearch }
 
 // Closest returns the fleet that missed the target least if none has passed, or else nil.
 func (sel *Selection) Closest() *Outcome { return sel.closest }
@@ -101,9 +101,9 @@ func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation
 	}
 	best, err = sel.conclude(ctx, f.best, a)
 	if best != nil {
-		a.Search.Proven = a.Search.Proven && best.Cost() <= sel.given.Leader().Cost()
+		a.Search.Proven = a.Search.Proven && best.Cost() <= sel.baseSearch.Leader().Cost()
 	}
-	a.Search.Excerpt = sel.Uses().Checks != sel.given
+	a.Search.Excerpt = sel.Uses().Checks != sel.baseSearch
 	return best, err
 }
 
@@ -134,7 +134,7 @@ func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome
 	if h == nil {
 		return nil, nil
 	}
-	if _, err := sel.given.Resize(ctx, h, other.Candidate, UpTo(sel.scope.MaxGPUs)); err != nil {
+	if _, err := sel.baseSearch.Resize(ctx, h, other.Candidate, UpTo(sel.scope.MaxGPUs)); err != nil {
 		return nil, err
 	}
 	return sel.confirm(ctx)
@@ -144,7 +144,7 @@ func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome
 func (sel *Selection) Announce(tell func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome
-	sel.given.onSized = func(o *Outcome) {
+	sel.baseSearch.onSized = func(o *Outcome) {
 		mu.Lock()
 		defer mu.Unlock()
 		if best == nil || o.Cost() < best.Cost() {
@@ -156,14 +156,14 @@ func (sel *Selection) Announce(tell func(*study.Fleet)) {
 
 // Unrefuted returns the best fleet so far that has failed on no copies, or nil.
 func (sel *Selection) Unrefuted() *Outcome {
-	return sel.given.tried.best(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
+	return sel.baseSearch.tried.best(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
 }
 
 // Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes. The
 // longer runs follow, stage by stage.
 func (sel *Selection) Results() study.Results {
 	rows := sel.space.ExcludedRows()
-	for _, o := range sel.given.tried.candidates() {
+	for _, o := range sel.baseSearch.tried.candidates() {
 		rows = append(rows, o.RowOf(study.Row{Trial: o.Trial}, nil))
 	}
 	space.SortRows(rows)

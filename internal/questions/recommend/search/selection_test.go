@@ -44,12 +44,12 @@ func TestTheProofTriesAllThatIsCheaperUnlessThatIsTooMuch(t *testing.T) {
 	sel, small, large := burst(t, 5)
 	for maxTrials, want := range map[int]string{6: "false small[6]large[3]", 7: "true small[1]small[2]small[3]small[4]small[6]large[1]large[2]large[3]"} {
 		sel = NewSelection(sel.space, Effort{})
-		sel.given.tried.add(fared(large.WithCounts(3), 0))
-		sel.given.tried.add(fared(small.WithCounts(6), 1))
-		proven, err := sel.given.Prove(t.Context(), maxTrials)
+		sel.baseSearch.tried.add(fared(large.WithCounts(3), 0))
+		sel.baseSearch.tried.add(fared(small.WithCounts(6), 1))
+		proven, err := sel.baseSearch.Prove(t.Context(), maxTrials)
 		expect.NoError(t, err)
 		// Seven fleets of up to six GPUs are left, and none is tried above the four of the first that passes.
-		expect.Same(t, maxTrials, fmt.Sprint(proven, " ", triedBy(sel.given)), want)
+		expect.Same(t, maxTrials, fmt.Sprint(proven, " ", triedBy(sel.baseSearch)), want)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	expect.Near(t, "two GPUs at 0.1 cents a second give a token in 9.5 s", *c.USDPerMillion, 1e6*2*0.001*9.5)
 	expect.Near(t, "and eight more of its prompt", *c.USDPerMillionTokens, *c.USDPerMillion/9)
 	u := sel.Uses()
-	expect.Same(t, "uses", u == Uses{Decisive: sel.stages[0], Checks: sel.given, Hints: sel.given, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
+	expect.Same(t, "uses", u == Uses{Decisive: sel.stages[0], Checks: sel.baseSearch, Hints: sel.baseSearch, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
 	expect.Same(t, "the rivals' trials", u.Rivals.tried == sel.stages[0].tried, true)
 	expect.Same(t, "unrefuted", fleetIn(sel.Unrefuted()), "small[2]")
 	sized, err := sel.Size(t.Context(), u.Checks, best.Shape, best.Candidate, UpTo(4))
@@ -99,7 +99,7 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 	sel, _, _ := burst(t, 1)
 	for _, copies := range []int{3, 9, 100} {
-		sel.stages = append(sel.stages, sel.given.on(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
+		sel.stages = append(sel.stages, sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
 	}
 	for _, c := range []struct {
 		refuted int
@@ -130,21 +130,21 @@ func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	small, large := sel.space.Shapes()[0], sel.space.Shapes()[1]
 	expect.NoError(t, sel.enter(t.Context(), []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}))
 	best := sel.cheapestWith(canWin)
-	expect.Same(t, "ties", countsOf(sel.given.nearTies(best)), "[1]")
-	expect.Same(t, "none at an odd cost", countsOf(sel.given.ties(fared(small.WithCounts(3), 1))), "")
-	list, err := sel.contenders(t.Context(), best, sel.given.ties, func(*space.Shape) bool { return true })
+	expect.Same(t, "ties", countsOf(sel.baseSearch.nearTies(best)), "[1]")
+	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.ties(fared(small.WithCounts(3), 1))), "")
+	list, err := sel.contenders(t.Context(), best, sel.baseSearch.ties, func(*space.Shape) bool { return true })
 	expect.NoError(t, err)
 	expect.Same(t, "contenders", fmt.Sprint(len(list), fleetIn(list[0].Outcome), fleetIn(list[1].Outcome)), "2small[2]large[1]")
 	for handicap, want := range map[int]*space.Shape{0: large, 100: small} {
-		left, err := sel.given.outlasting(t.Context(), list, 10, func(k *finalist) int { return handicap * space.OneIf(k.Shape == large) })
+		left, err := sel.baseSearch.outlasting(t.Context(), list, 10, func(k *finalist) int { return handicap * space.OneIf(k.Shape == large) })
 		expect.NoError(t, err)
 		expect.Same(t, handicap, len(left) == 1 && left[0].Shape == want, true)
 	}
-	winner, err := sel.mostHeadroom(t.Context(), best, sel.given.ties)
+	winner, err := sel.mostHeadroom(t.Context(), best, sel.baseSearch.ties)
 	expect.Same(t, err, fleetIn(winner), "large[1]")
 
 	sel.scope.Lab.Target.Attain = 0.75
-	expect.Same(t, "half of the allowed misses", fmt.Sprint(sel.given.barelyPasses(fared(best.Candidate, 0.875)), sel.given.barelyPasses(fared(best.Candidate, 0.87))), "false true")
+	expect.Same(t, "half of the allowed misses", fmt.Sprint(sel.baseSearch.barelyPasses(fared(best.Candidate, 0.875)), sel.baseSearch.barelyPasses(fared(best.Candidate, 0.87))), "false true")
 }
 
 func TestALeverIsNotPricedForCellsThatCostThreeTimesAsMuch(t *testing.T) {
@@ -159,8 +159,8 @@ func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 	for passes, want := range map[int]string{4: "small[6] true", 3: "small[8] false"} { // 3 leave the excerpt one pass, and so 12 instances
 		deadline := fmt.Sprint("sla={e2e_ms: ", 1000*passes+100, "}")
 		sel := NewSelection(gridSpace(t, smallLayout, 24, 0, "arrival.process=burst", "sla=null", deadline), Effort{})
-		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.given.on(sweep.Traffic{Every: 2}), sel.effort), 0))
-		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.given.Leader()), " ", sel.excerpt != nil), want)
+		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.baseSearch.on(sweep.Traffic{Every: 2}), sel.effort), 0))
+		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.baseSearch.Leader()), " ", sel.excerpt != nil), want)
 		if sel.excerpt == nil {
 			continue
 		}
@@ -168,7 +168,7 @@ func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 		fewer, err := sel.OneFewer(t.Context(), best)
 		expect.NoError(t, err)
 		expect.Same(t, "the checks run on it", fmt.Sprint(a.Search.Excerpt, a.Search.Brief, FleetOf(sel.scope, fewer).Estimated, FleetOf(sel.scope, best).Estimated), "true true true false")
-		expect.Same(t, "and so do the opposites", sel.Under(&sweep.Opposite{}, best).traffic.Every, 2)
+		expect.Same(t, "and so do the opposites", sel.Under(&sweep.SensitivityCase{}, best).traffic.Every, 2)
 	}
 }
 
@@ -187,14 +187,14 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 		{4, 4, 1, 0.75, 0.5, true}, {4, 4, 1, 0.74, 0.5, false}, {4, 4, 0.8, 0.74, 0.5, true}, // it is stricter
 	} {
 		sel = NewSelection(sel.space, Effort{})
-		e := sel.given.on(sweep.Traffic{Every: 2})
+		e := sel.baseSearch.on(sweep.Traffic{Every: 2})
 		agrees, _ := sel.agrees(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
 		expect.Same(t, "nothing passes on all traffic", agrees, false)
 		whole, part := fared(small.WithCounts(c.best), c.onAll), fared(small.WithCounts(c.best), c.attainment)
 		whole.Passed, part.Passed = true, c.attainment >= 0.75
 		whole.Summary = fmt.Appendf(nil, `{%q: 0.5}`, study.ReuseColumn)
 		part.Summary = fmt.Appendf(nil, `{%q: %v}`, study.ReuseColumn, c.reuse)
-		sel.given.tried.add(whole)
+		sel.baseSearch.tried.add(whole)
 		e.tried.add(part)
 		agrees, err := sel.agrees(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
 		expect.NoError(t, err)
@@ -204,6 +204,6 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 
 func TestAClosestFleetThatPassesIsMadeAsSmallAsItCanBe(t *testing.T) {
 	sel, small := smallBurst(t, 1)
-	o, err := needing(sel.given, small, 20).closest(t.Context())
+	o, err := needing(sel.baseSearch, small, 20).closest(t.Context())
 	expect.Same(t, err, fleetIn(o), "small[20]")
 }

@@ -26,7 +26,7 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 		single = fleet.Shape
 	}
 	held := sel.scope.HeldValues(fleet.Shape, single)
-	list := lists.Where(space.OfKind(sel.space.Shapes(), space.OnePool), func(h *space.Shape) bool {
+	list := lists.Filter(space.OfKind(sel.space.Shapes(), space.OnePool), func(h *space.Shape) bool {
 		switch {
 		case h == fleet.Shape || h.GPU != fleet.GPU:
 			return false
@@ -137,7 +137,7 @@ func (sel *Selection) OnAnyGPU(
 // Moves tests the size of a fleet against an opposite. If that changes by more than [sweep.Tolerance], the new size is
 // found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if the
 // opposite cannot run.
-func (sel *Selection) Moves(ctx context.Context, opposite *sweep.Opposite, fleet *Outcome, isAnswer bool, l Limit) (*study.Dependence, error) {
+func (sel *Selection) Moves(ctx context.Context, opposite *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, l Limit) (*study.Dependence, error) {
 	const firstGuess = 1.4
 	s := sel.Under(opposite, fleet)
 	d := opposite.Dependence()
@@ -221,7 +221,7 @@ func tolerated(c space.Candidate, above bool) space.Candidate {
 // LoadUnder is [sweep.Lab.LoadUnder] for the largest fleet of each layout. fleet has run at the load ran, which is
 // the answer, unless that is 0.
 func (sel *Selection) LoadUnder(
-	ctx context.Context, opposite *sweep.Opposite, fleet *Outcome, axis string, ran, answer float64,
+	ctx context.Context, opposite *sweep.SensitivityCase, fleet *Outcome, axis string, ran, answer float64,
 ) (*study.Dependence, error) {
 	s := sel.Under(opposite, fleet)
 	l := UpTo(sel.scope.MaxGPUs)

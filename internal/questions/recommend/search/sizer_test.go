@@ -55,9 +55,9 @@ func TestWithoutAGuessASizerTakesEighths(t *testing.T) {
 
 func TestASizerStartsWithTheGPUsOfAnotherFleet(t *testing.T) {
 	sel, small, large := burst(t, 15)
-	_, err := sel.given.Resize(t.Context(), large, small.WithCounts(10), UpTo(32))
+	_, err := sel.baseSearch.Resize(t.Context(), large, small.WithCounts(10), UpTo(32))
 	expect.NoError(t, err)
-	expect.Same(t, "tried", triedBy(sel.given), "large[4]large[5]")
+	expect.Same(t, "tried", triedBy(sel.baseSearch), "large[4]large[5]")
 
 	s, pair := pairShape(t)
 	z := s.newSizer(UpTo(32))
@@ -104,10 +104,10 @@ func TestPoolsAreTradedForACheaperPair(t *testing.T) {
 
 func TestTheMinimizerDoublesAndThenGivesEachShapeOneTrial(t *testing.T) {
 	sel, small, large := burst(t, 6)
-	m := sel.given.newMinimizer(sel.space.Shapes())
+	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
 	expect.NoError(t, m.run(t.Context(), sel.space.Shapes(), UpTo(32), 1))
 	expect.Same(t, "best", fleetIn(m.best), "large[2]")
-	expect.Same(t, "tried", triedBy(sel.given), "small[1]small[2]small[4]large[1]large[2]")
+	expect.Same(t, "tried", triedBy(sel.baseSearch), "small[1]small[2]small[4]large[1]large[2]")
 	expect.Same(t, "failed", []int{m.mostFailed(small), m.mostFailed(large)}, []int{4, 1})
 	expect.Same(t, "runners-up", m.runnersUp(), []*space.Shape{small})
 	m.failed[small] = fared(small.WithCounts(5), 0)
@@ -116,10 +116,10 @@ func TestTheMinimizerDoublesAndThenGivesEachShapeOneTrial(t *testing.T) {
 
 func TestAShapeThatPassesAboveANewBestIsTriedBelowIt(t *testing.T) {
 	sel, small, large := burst(t, 6)
-	m := sel.given.newMinimizer(sel.space.Shapes())
+	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
 	m.best = fared(small.WithCounts(6), 1)
 	expect.NoError(t, m.take(t.Context(), fared(large.WithCounts(4), 1), UpTo(32)))
-	expect.Same(t, "best and tried", fleetIn(m.best)+" "+triedBy(sel.given), "large[2] large[1]large[2]")
+	expect.Same(t, "best and tried", fleetIn(m.best)+" "+triedBy(sel.baseSearch), "large[2] large[1]large[2]")
 }
 
 func TestShapesTakeTurnsInSixes(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
 		{small.WithCounts(60), 1e6, 400, 0, 15}, {small.WithCounts(60), 1e6, 40, 0, 60}, // 100 tasks
 	} {
 		traffic.Calls, traffic.Tasks = c.calls, c.tasks
-		counts, share := sel.given.search(view{traffic: sweep.Traffic{Every: c.every}, isPart: true}).scaledDown(c.fleet)
+		counts, share := sel.baseSearch.search(view{traffic: sweep.Traffic{Every: c.every}, isPart: true}).scaledDown(c.fleet)
 		expect.Same(t, c, fmt.Sprint(counts, share), fmt.Sprint([]int{c.want}, float64(c.want)/float64(c.fleet.Counts[0])))
 	}
 	traffic.FixedTasks = true
@@ -173,7 +173,7 @@ func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
 
 func TestPairsAreWalkedByTheirTotalCost(t *testing.T) {
 	sel, small, large := burst(t, 1)
-	p := &pairSearch{search: sel.given, alone: [2][]*space.Shape{{small}, {large}}}
+	p := &pairSearch{search: sel.baseSearch, alone: [2][]*space.Shape{{small}, {large}}}
 	p.minima = [2]*Outcome{fared(small.WithCounts(3), 1), fared(large.WithCounts(2), 1)}
 	for _, l := range []Limit{UpTo(9), {32, 9}} {
 		p.limit = l

@@ -35,7 +35,7 @@ func (f *finisher) briefSteps() []step {
 
 // exploreDearerSplits searches splits up to [splitAllowance] times the cost of the best single pool.
 func (f *finisher) exploreDearerSplits(ctx context.Context) error {
-	reach, err := f.given.explore(ctx, f.gpus, Limit.forSplits, noGuess)
+	reach, err := f.baseSearch.explore(ctx, f.gpus, Limit.forSplits, noGuess)
 	for at, gpus := range reach {
 		f.reach[at] = max(f.reach[at], gpus)
 	}
@@ -64,23 +64,23 @@ func (f *finisher) skipLosers(context.Context) error {
 }
 
 func (f *finisher) prove(ctx context.Context) (err error) {
-	f.answer.Search.Proven, err = f.given.Prove(ctx, f.effort.MaxTrials)
+	f.answer.Search.Proven, err = f.baseSearch.Prove(ctx, f.effort.MaxTrials)
 	return err
 }
 
 func (f *finisher) countTrials(context.Context) error {
-	f.answer.Search.Trials = f.given.trials()
+	f.answer.Search.Trials = f.baseSearch.trials()
 	return nil
 }
 
 // findClosest records the fleet that misses the target least, if none has passed.
 func (f *finisher) findClosest(ctx context.Context) error {
-	if f.given.Leader() != nil {
+	if f.baseSearch.Leader() != nil {
 		return nil
 	}
 	o, err := f.Uses().Checks.closest(ctx)
 	if o != nil && o.onExcerpt {
-		o, err = f.given.RunWhole(ctx, o.Candidate)
+		o, err = f.baseSearch.RunWhole(ctx, o.Candidate)
 	}
 	if err != nil || o == nil || o.Status != study.OK || o.Passed {
 		return err
@@ -107,11 +107,11 @@ func (f *finisher) sizeOwnAlternatives(ctx context.Context) (err error) {
 }
 
 func (f *finisher) breakAllTies(ctx context.Context) (err error) {
-	f.best, err = f.breakTies(ctx, f.best, f.given.ties)
+	f.best, err = f.breakTies(ctx, f.best, f.baseSearch.ties)
 	return err
 }
 
 func (f *finisher) breakNearTies(ctx context.Context) (err error) {
-	f.best, err = f.breakTies(ctx, f.best, f.given.nearTies)
+	f.best, err = f.breakTies(ctx, f.best, f.baseSearch.nearTies)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 // A part of four instances is the largest that saves a third of six, and it gets two thirds of the traffic.
 func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 	sel, small, _ := burst(t, 1)
-	part := sel.given.search(view{isPart: true})
+	part := sel.baseSearch.search(view{isPart: true})
 	for _, c := range []struct {
 		calls, tasks float64
 		want         int

@@ -45,7 +45,7 @@ type tieList func(best *Outcome) []space.Candidate
 
 // enter tries candidates on the given traffic, and makes finalists of those that pass.
 func (sel *Selection) enter(ctx context.Context, list []space.Candidate) error {
-	outcomes, err := Each(ctx, sel.scope.Lab, list, sel.given.Try)
+	outcomes, err := Each(ctx, sel.scope.Lab, list, sel.baseSearch.Try)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (sel *Selection) keepSettings(ctx context.Context, best *Outcome) (*Outcome
 		nearer = append(nearer, sel.space.NearerToDefaults(best.Shape)...)
 	}
 	for _, h := range nearer {
-		if _, err := sel.given.Resize(ctx, h, best.Candidate, Limit{sel.scope.MaxGPUs, best.Cost()}); err != nil {
+		if _, err := sel.baseSearch.Resize(ctx, h, best.Candidate, Limit{sel.scope.MaxGPUs, best.Cost()}); err != nil {
 			return nil, err
 		}
 		other, err := sel.confirm(ctx)
@@ -213,7 +213,7 @@ func (sel *Selection) contenders(ctx context.Context, best *Outcome, ties tieLis
 	target := &sel.scope.Lab.Target
 	tied := slices.DeleteFunc(slices.Clone(sel.finalists), func(k *finalist) bool {
 		isTied := k.Outcome != nil && !k.undersized && k.Cost() == best.Cost()
-		return k.Outcome != best && !(isTied && admits(k.Shape) && sel.given.mayReplace(k.Shape, best))
+		return k.Outcome != best && !(isTied && admits(k.Shape) && sel.baseSearch.mayReplace(k.Shape, best))
 	})
 	slices.SortStableFunc(tied, func(a, b *finalist) int {
 		bestFirst := space.OneIf(b.Outcome == best) - space.OneIf(a.Outcome == best)

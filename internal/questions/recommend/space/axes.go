@@ -61,16 +61,16 @@ func (l Labels) with(axis, label string) Labels {
 	return l
 }
 
-// choice is one point of a grid: a value on each of its axes, and the assignments that give those values.
-type choice struct {
+// gridPoint is one point of a grid: a value on each of its axes, and the assignments that give those values.
+type gridPoint struct {
 	labels Labels
 	set    []keys.Assignment
 }
 
 // and joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
 // label names both values.
-func (c choice) and(other choice) choice {
-	joined := choice{Labels{}, slices.Concat(c.set, other.set)}
+func (c gridPoint) and(other gridPoint) gridPoint {
+	joined := gridPoint{Labels{}, slices.Concat(c.set, other.set)}
 	maps.Copy(joined.labels, c.labels)
 	for axis, label := range other.labels {
 		if own, has := c.labels[axis]; has && own != label {
@@ -82,9 +82,9 @@ func (c choice) and(other choice) choice {
 }
 
 // choices lists the points of a grid. A value without a label leaves its axis to the default space.
-func choices(g sweep.Grid) (list []choice) {
+func choices(g sweep.Grid) (list []gridPoint) {
 	for point := range g.Size() {
-		c := choice{labels: Labels{}}
+		c := gridPoint{labels: Labels{}}
 		for axis, i := range g.Choice(point) {
 			v := g[axis].Values[i]
 			c.set = append(c.set, v.Set...)

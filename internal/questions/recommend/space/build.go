@@ -64,9 +64,9 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels)
 
 // addLevers adds the shapes that have one point of the user's axes and one set of levers. It adds nothing if one
 // of the levers does not apply. own holds the user's axes that belong to only one pool of a pair.
-func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *fleetGrid) error {
+func (b *builder) addLevers(base *config.Base, outer gridPoint, levers []*lever, own *fleetGrid) error {
 	b.levers = nil
-	applied := choice{labels: Labels{}}
+	applied := gridPoint{labels: Labels{}}
 	for _, l := range b.scope.admitted {
 		applied.labels[l.Key] = DefaultValue
 	}
@@ -98,7 +98,7 @@ func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, ow
 
 // choices records the axes of a grid in the space, and returns the grid's points. An axis with a held value keeps
 // only that.
-func (b *builder) choices(g sweep.Grid) []choice {
+func (b *builder) choices(g sweep.Grid) []gridPoint {
 	g = slices.Clone(g)
 	for i := range g {
 		value, isHeld := b.held[g[i].Name]
@@ -140,21 +140,21 @@ func (b *builder) noteEngine(base *config.Base, own Labels) {
 
 // newCommonChoice applies one point of a grid's common axes. A single pool also gets its engine values here. The
 // pools of a pair get theirs in [builder.parts], because those values depend on the ranks of each pool.
-func newCommonChoice(base *config.Base, outer, common choice) (f *commonChoice, err error) {
-	f = &commonChoice{choice: outer.and(common), perRank: perRank(base, common)}
+func newCommonChoice(base *config.Base, outer, common gridPoint) (f *commonChoice, err error) {
+	f = &commonChoice{gridPoint: outer.and(common), perRank: perRank(base, common)}
 	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
 	f.base, err = base.With(common.set...)
 	if err != nil || isPair(f.base) {
 		return f, err
 	}
 	own := forRanks(f.perRank, f.base, allPools)
-	f.choice = f.and(own)
+	f.gridPoint = f.and(own)
 	f.base, err = f.base.With(own.set...)
 	return f, err
 }
 
 // addGrid adds the shapes of a grid. outer is the choice that base has already.
-func (b *builder) addGrid(base *config.Base, outer choice, f *fleetGrid) error {
+func (b *builder) addGrid(base *config.Base, outer gridPoint, f *fleetGrid) error {
 	routers, common := b.choices(f.routers), b.choices(f.common)
 	shared, starts := make([]*commonChoice, len(common)), make([]*startUp, len(common))
 	err := b.scope.Lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
@@ -185,7 +185,7 @@ func (b *builder) addGrid(base *config.Base, outer choice, f *fleetGrid) error {
 }
 
 // addWhole adds a shape that is sized as a whole: one pool, or buckets.
-func (b *builder) addWhole(f *commonChoice, router choice, start *startUp) {
+func (b *builder) addWhole(f *commonChoice, router gridPoint, start *startUp) {
 	isMeasured := run.IsInMeasuredRegion(start.plan, int64(b.scope.Traffic.PromptQuantile(0.9)))
 	h := &Shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: isMeasured}
 	if len(h.pools) > 1 {
@@ -198,27 +198,27 @@ func (b *builder) addWhole(f *commonChoice, router choice, start *startUp) {
 
 // isInitialRouter reports whether the initial shapes have a choice of the router. They have the likeliest one,
 // unless the router is not varied.
-func (b *builder) isInitialRouter(router choice) bool {
+func (b *builder) isInitialRouter(router gridPoint) bool {
 	return router.set == nil || b.held != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
 // isOtherRouter reports whether a choice is a default router other than that of the initial shapes, and does
 // nothing but pick a rank. With a single rank, all such routers give the same run.
-func (b *builder) isOtherRouter(router choice) bool {
+func (b *builder) isOtherRouter(router gridPoint) bool {
 	return b.scope.Base.Deployment() == nil && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
-func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []choice) {
+func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []gridPoint) {
 	own, others := b.parts(f, PrefillSection, prefills), b.parts(f, DecodeSection, decodes)
 	for _, router := range routers {
 		for _, plain := range own {
 			p := *plain
-			p.choice = router.and(p.choice)
+			p.gridPoint = router.and(p.gridPoint)
 			p.initial = b.isInitialRouter(router)
 			p.otherRouter = b.isOtherRouter(router)
 			for _, d := range others {
-				both := p.and(d.choice)
+				both := p.and(d.gridPoint)
 				h := &Shape{
 					labels: f.and(both).labels, parts: [2]*Part{&p, d},
 					pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair),
@@ -234,7 +234,7 @@ func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []choice)
 
 // parts returns the choices for one pool of a pair with which its servers start, and records the others as
 // excluded.
-func (b *builder) parts(f *commonChoice, section string, own []choice) (list []*Part) {
+func (b *builder) parts(f *commonChoice, section string, own []gridPoint) (list []*Part) {
 	for _, c := range own {
 		base, _ := f.base.With(c.set...) // the axes have been checked
 		ranks := forRanks(f.perRank, mirrored(base, section), section)
@@ -250,7 +250,7 @@ func (b *builder) parts(f *commonChoice, section string, own []choice) (list []*
 			b.exclude(base, f.and(c).labels, err)
 			continue
 		}
-		p := &Part{choice: c, common: f, pool: &start.plan.Pools[OneIf(section == DecodeSection)], initial: true}
+		p := &Part{gridPoint: c, common: f, pool: &start.plan.Pools[OneIf(section == DecodeSection)], initial: true}
 		p.set = slices.Concat(c.set, repairing(section, start.repairs))
 		for _, r := range start.repairs {
 			p.repair = append(p.repair, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
@@ -262,7 +262,7 @@ func (b *builder) parts(f *commonChoice, section string, own []choice) (list []*
 
 // add completes a shape whose configuration is base with some assignments. It leaves out one that
 // cannot run, or that an earlier one equals.
-func (b *builder) add(h *Shape, base *config.Base, router choice, assignments []keys.Assignment) {
+func (b *builder) add(h *Shape, base *config.Base, router gridPoint, assignments []keys.Assignment) {
 	h.GPU = gpuOf(h.pools)
 	h.levers = b.levers
 	h.uncached = b.scope.dropsPrefixCaching(h)

@@ -24,7 +24,7 @@ const (
 // isAdvisory reports whether a shape may be shown, but cannot win, because the user could not deploy it. That
 // holds for scored buckets, for a router that launch.sh cannot start, and for another router than that of the
 // deployment's files. b does not have the choice of the router yet.
-func (s *Scope) isAdvisory(b *config.Base, router choice, own Labels) bool {
+func (s *Scope) isAdvisory(b *config.Base, router gridPoint, own Labels) bool {
 	if border := s.Border(own[PoolsAxis]); border != nil && border.Routing == scoredBuckets {
 		return true
 	}

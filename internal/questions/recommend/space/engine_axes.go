@@ -69,7 +69,7 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 
 // perRank returns the values that a choice has on the axes of [engineGrid]. Values that the user has listed are
 // not among them, so those stay as written.
-func perRank(b *config.Base, c choice) Labels {
+func perRank(b *config.Base, c gridPoint) Labels {
 	values := Labels{}
 	for _, key := range engineKeys(b) {
 		if c.labels[key] == DefaultValue || slices.ContainsFunc(c.set, func(a keys.Assignment) bool { return a.Key == key }) {
@@ -82,8 +82,8 @@ func perRank(b *config.Base, c choice) Labels {
 // forRanks returns the choice that gives each rank of a pool some values. For example, SGLang divides its token
 // budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe
 // the pool, whose own keys are in section.
-func forRanks(values Labels, b *config.Base, section string) choice {
-	c, e := choice{labels: Labels{}}, &b.Written().Engine
+func forRanks(values Labels, b *config.Base, section string) gridPoint {
+	c, e := gridPoint{labels: Labels{}}, &b.Written().Engine
 	for _, a := range engineAxes {
 		key, shared := a.key(e.Backend)
 		if values[key] == "" {
@@ -107,8 +107,8 @@ func (f *commonChoice) isLate() bool {
 }
 
 // defaultsInUse returns the engine's default for each axis on which a shape has that, if all its pools agree.
-func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) choice {
-	c := choice{labels: Labels{}}
+func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) gridPoint {
+	c := gridPoint{labels: Labels{}}
 	for _, a := range engineAxes {
 		key, value := a.keyIn(b), a.inUse(pools[0])
 		differs := func(other *run.Pool) bool { return a.inUse(other) != value }
@@ -126,7 +126,7 @@ func (h *Shape) Tuned() int { return h.tuned }
 // NearerToDefaults returns the shapes that are simpler than one by keeping more of the engine's defaults, the most
 // similar first. They have its GPU and its router. Only a single pool may have another layout, since pairs are many.
 func (sp *Space) NearerToDefaults(other *Shape) []*Shape {
-	list := lists.Where(sp.shapes, func(h *Shape) bool {
+	list := lists.Filter(sp.shapes, func(h *Shape) bool {
 		isNear := h.Kind == OnePool && h.Has(tunable.Router, other.labels[tunable.Router]) || h.Differences(other) == 1
 		return h.Cell == other.Cell && isNear && h.tuned < other.tuned && BySimplicity(h, other) < 0
 	})
@@ -143,7 +143,7 @@ type Gap struct{ Below, Between, Above *Shape }
 func (b *builder) fillGaps() {
 	for _, a := range engineAxes {
 		key, value := a.keyIn(b.scope.Fixed), func(h *Shape) int { return a.inUse(h.pools[0]) }
-		varied := lists.Where(slices.Concat(b.space.shapes, b.space.advisory), func(h *Shape) bool {
+		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisory), func(h *Shape) bool {
 			return b.scope.Axes == nil && a.unit > 0 && h.Kind != PairedPools && h.labels[key] != ""
 		})
 		for _, row := range GroupBy(varied, func(h *Shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {

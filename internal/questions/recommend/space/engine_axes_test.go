@@ -61,7 +61,7 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 	}
 	sp := ask{trace: log, change: func(q *Constraints) { q.Base = base }}.list(t)
 	var budgets []int
-	for _, h := range lists.Where(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
+	for _, h := range lists.Filter(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
 		budgets = append(budgets, h.pools[0].TokenBudget())
 	}
 	// The layout comes with and without CUDA graphs for prompts.

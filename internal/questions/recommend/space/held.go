@@ -70,9 +70,9 @@ func (sp *Space) WithLevers(ctx context.Context, has, added []string, held Label
 	if err != nil {
 		return nil, err
 	}
-	other.shapes = lists.Where(other.shapes, func(h *Shape) bool { return s.hasHeldEngine(h, held, "") || mayLead(h.Cell) })
+	other.shapes = lists.Filter(other.shapes, func(h *Shape) bool { return s.hasHeldEngine(h, held, "") || mayLead(h.Cell) })
 	if checkPrices(slices.Concat(sp.shapes, other.shapes), len(s.Lab.Prices) > 0) != nil { // a lever lets a GPU without a price run
-		other.shapes = lists.Where(other.shapes, func(h *Shape) bool {
+		other.shapes = lists.Filter(other.shapes, func(h *Shape) bool {
 			return slices.ContainsFunc(sp.shapes, func(own *Shape) bool { return own.GPU == h.GPU })
 		})
 	}

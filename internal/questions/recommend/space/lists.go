@@ -38,7 +38,7 @@ func OneIf(holds bool) int {
 
 // OfKind returns the shapes that have one kind of pools.
 func OfKind(shapes []*Shape, k Kind) []*Shape {
-	return lists.Where(shapes, func(h *Shape) bool { return h.Kind == k })
+	return lists.Filter(shapes, func(h *Shape) bool { return h.Kind == k })
 }
 
 // HasUsualRouter reports whether some shapes include one that can stand for those with other routers, as

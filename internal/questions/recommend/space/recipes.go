@@ -128,7 +128,7 @@ func (sp *Space) withPrefixCaching(other *Shape) []*Shape {
 	if !other.DropsPrefixCaching() {
 		return nil
 	}
-	list := lists.Where(sp.shapes, func(h *Shape) bool {
+	list := lists.Filter(sp.shapes, func(h *Shape) bool {
 		return h.Cell == other.Cell && !h.DropsPrefixCaching() && h.Has(tunable.Router, other.labels[tunable.Router])
 	})
 	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(other) - b.Differences(other) })

@@ -86,7 +86,7 @@ func TestAPrefillPoolMayDivideItsContext(t *testing.T) {
 	slow.Skip(t)
 	for _, engine := range []string{"vllm", "sglang"} {
 		sp := ask{trace: sparse(t), change: roomy, set: []string{hardwareOf("h200", "kimi-k2.5"), "engine.backend=" + engine, "engine.tensor_parallel_size=8"}}.list(t)
-		divided := lists.Where(OfKind(sp.shapes, PairedPools), func(h *Shape) bool { return h.pools[Prefill].Layout().DCP == 8 })
+		divided := lists.Filter(OfKind(sp.shapes, PairedPools), func(h *Shape) bool { return h.pools[Prefill].Layout().DCP == 8 })
 		if divided == nil || slices.ContainsFunc(divided, func(h *Shape) bool { return !h.CanRun() }) {
 			t.Errorf("%s: %d such pairs: want some, and only those that run", engine, len(divided))
 		}

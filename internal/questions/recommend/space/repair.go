@@ -96,7 +96,7 @@ func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 
 // Repairs returns the defaults that a search would lower so that the servers of a prepared sweep start. It returns
 // nil if that does not help, or if the sweep varies more than the load.
-func Repairs(lab *sweep.Lab, base *config.Base, g sweep.Grid) []study.Repair {
+func Repairs(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) []study.Repair {
 	s := scopeOfSweep(lab, base, g)
 	if s == nil {
 		return nil
@@ -106,7 +106,7 @@ func Repairs(lab *sweep.Lab, base *config.Base, g sweep.Grid) []study.Repair {
 
 // StartingFits returns the fits with which the servers of a sweep also start and hold its longest call, after any
 // [Repairs]. If the smaller weights of a fit do not start, it tries int4.
-func StartingFits(lab *sweep.Lab, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
+func StartingFits(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
 	s := scopeOfSweep(lab, base, g)
 	if s == nil {
 		return nil
@@ -129,7 +129,7 @@ func StartingFits(lab *sweep.Lab, base *config.Base, g sweep.Grid, fits []study.
 }
 
 // LongestCall is [Traffic.LongestCall] for a sweep whose trace was opened. It is 0 if the sweep varies more than the load.
-func LongestCall(lab *sweep.Lab, base *config.Base, g sweep.Grid) int {
+func LongestCall(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) int {
 	s := scopeOfSweep(lab, base, g)
 	if s == nil {
 		return 0
@@ -138,7 +138,7 @@ func LongestCall(lab *sweep.Lab, base *config.Base, g sweep.Grid) int {
 }
 
 // scopeOfSweep returns the only fleet of a sweep with its traffic, or nil.
-func scopeOfSweep(lab *sweep.Lab, base *config.Base, g sweep.Grid) *Scope {
+func scopeOfSweep(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) *Scope {
 	if g.Searches() {
 		g = g.At(1)
 	}

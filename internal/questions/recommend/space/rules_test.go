@@ -35,7 +35,7 @@ func spaceOf(t *testing.T, set string, change func(*Constraints)) *Space {
 func scopeOf(t *testing.T, set string) *Scope {
 	t.Helper()
 	b := baseWith(t, strings.Fields(set)...)
-	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.Lab{}, Traffic: &Traffic{sharesPrefixes: true, prompts: []int32{10, 90}}}
+	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.TrialBuilder{}, Traffic: &Traffic{sharesPrefixes: true, prompts: []int32{10, 90}}}
 }
 
 func configured(t *testing.T, c Candidate, paths ...string) string {
@@ -128,14 +128,14 @@ func TestOpenLeversArePricedAloneAndTogether(t *testing.T) {
 func TestAShortSearchKeepsTheHeldValues(t *testing.T) {
 	sp := spaceOf(t, "latency.gpu=b200-sxm latency.model_name=llama-3.1-8b engine.tensor_parallel_size=1 cluster.topology=aggregated", nil)
 	s := sp.Scope()
-	best := lists.Where(sp.ShapesWith(budgetKey, "512"), func(h *Shape) bool { return routerOf(h) == "round_robin" })[0]
+	best := lists.Filter(sp.ShapesWith(budgetKey, "512"), func(h *Shape) bool { return routerOf(h) == "round_robin" })[0]
 	held := s.HeldValues(best, best)
 	expect.Same(t, "held", held, Labels{tunable.Router: "round_robin", budgetKey: "512", PoolsAxis: study.OnePool})
 	expect.Same(t, "usual", s.HeldValues(nil, nil), Labels{tunable.Router: "least_loaded", budgetKey: DefaultValue, PoolsAxis: study.OnePool})
 	expect.Same(t, "a border", s.HeldValues(&Shape{Cell: Cell{Kind: SeveralBuckets}, labels: Labels{PoolsAxis: "two"}}, nil)[PoolsAxis], "two")
 	budgets := len(sp.shapes) / 4
 	for except, want := range map[string]int{"": 1, tunable.Router: 4, budgetKey: budgets} {
-		expect.Same(t, except, len(lists.Where(sp.shapes, func(h *Shape) bool { return s.HasHeldValues(h, held, except) })), want)
+		expect.Same(t, except, len(lists.Filter(sp.shapes, func(h *Shape) bool { return s.HasHeldValues(h, held, except) })), want)
 	}
 	for mayLead, want := range map[bool]int{false: 1, true: budgets} {
 		other, err := sp.WithLevers(t.Context(), []string{"fp8", "fp8-cache"}, []string{"fp4"}, held, func(Cell) bool { return mayLead })

@@ -31,7 +31,7 @@ type Constraints struct {
 // several spaces, such as that of the answer and one for each lever that is priced. It never changes.
 type Scope struct {
 	Constraints
-	Lab      *sweep.Lab
+	Lab      *sweep.TrialBuilder
 	Fixed    *config.Base // Base without scaling and faults
 	Traffic  *Traffic
 	admitted []*lever                 // the levers that may win
@@ -41,7 +41,7 @@ type Scope struct {
 }
 
 // NewScope reads the trace, which the lab must have opened, and checks the user's axes.
-func NewScope(lab *sweep.Lab, c Constraints) (s *Scope, err error) {
+func NewScope(lab *sweep.TrialBuilder, c Constraints) (s *Scope, err error) {
 	s = &Scope{Constraints: c, Lab: lab, Fixed: withoutChanges(c.Base), admitted: leversNamed(c.Levers), startUps: &sync.Map{}}
 	s.Traffic, err = readTraffic(lab.Trace(c.Base), c.Base.Written())
 	if err != nil {

@@ -70,7 +70,7 @@ type setup struct {
 
 // Part is one pool of a pair: its layout, its repairs, and for a prefill pool the router.
 type Part struct {
-	choice
+	gridPoint
 	common *commonChoice
 	pool   *run.Pool
 	repair []study.Repair
@@ -81,7 +81,7 @@ type Part struct {
 // commonChoice is a point on the axes that all pools of a fleet share, such as the GPU and the levers. Pairs with
 // the same one can exchange their parts freely.
 type commonChoice struct {
-	choice
+	gridPoint
 	base    *config.Base
 	perRank Labels // its values from [engineGrid]
 }

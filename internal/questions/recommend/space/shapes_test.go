@@ -190,7 +190,7 @@ func keysOf(assignments []keys.Assignment) string {
 }
 
 func TestAPairsLabelNamesBothValuesIfTheyDiffer(t *testing.T) {
-	got := choice{labels: Labels{"a": "1", "b": "2", "c": "3"}}.and(choice{labels: Labels{"a": "1", "b": "4", "d": "5"}})
+	got := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}.and(gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}})
 	expect.Same(t, "labels", got.labels, Labels{"a": "1", "b": "2 + 4", "c": "3", "d": "5"})
 }
 

@@ -39,13 +39,13 @@ func (sp *Space) Gaps() []Gap { return sp.gaps }
 // Likely returns the shapes that the search explores. It leaves out the routers that draw at random, because they
 // rarely beat least_loaded. The proof and the alternatives still try them.
 func (sp *Space) Likely() []*Shape {
-	return lists.Where(sp.shapes, func(h *Shape) bool { return !h.byChance })
+	return lists.Filter(sp.shapes, func(h *Shape) bool { return !h.byChance })
 }
 
 // InitialShapes returns the few shapes that are tried while no fleet is known to pass, or all if none is marked
 // so.
 func (sp *Space) InitialShapes() []*Shape {
-	if list := lists.Where(sp.shapes, func(h *Shape) bool { return h.initial }); list != nil {
+	if list := lists.Filter(sp.shapes, func(h *Shape) bool { return h.initial }); list != nil {
 		return list
 	}
 	return sp.shapes
@@ -54,15 +54,15 @@ func (sp *Space) InitialShapes() []*Shape {
 // ShapesWith returns the shapes that have a value of an axis. Advisory ones count only if there are no others.
 func (sp *Space) ShapesWith(axis, label string) []*Shape {
 	has := func(h *Shape) bool { return h.Has(axis, label) }
-	if list := lists.Where(sp.shapes, has); list != nil {
+	if list := lists.Filter(sp.shapes, has); list != nil {
 		return list
 	}
-	return lists.Where(sp.advisory, has)
+	return lists.Filter(sp.advisory, has)
 }
 
 // Beside returns the shapes in the gaps that differ from another only by having a value of an axis.
 func (sp *Space) Beside(other *Shape, axis, label string) []*Shape {
-	return lists.Where(sp.between(), func(h *Shape) bool {
+	return lists.Filter(sp.between(), func(h *Shape) bool {
 		return h.Cell == other.Cell && maps.Equal(h.labels, other.labels.with(axis, label))
 	})
 }

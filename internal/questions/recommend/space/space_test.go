@@ -62,7 +62,7 @@ func (a ask) list(t *testing.T) *Space {
 	if a.change != nil {
 		a.change(&c)
 	}
-	lab := &sweep.Lab{Runner: trial.NewRunner(0, nil)}
+	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil)}
 	check(lab.Open(c.Base, nil))
 	scope, err := NewScope(lab, c)
 	check(err)

@@ -44,7 +44,7 @@ func (h *Shape) Changes() int { return h.changes }
 // NearerToToday returns the shapes that differ from one only by having more of today's values, those with the
 // fewest changes first. Before them come those of [Space.withPrefixCaching], which need no servers to be given.
 func (sp *Space) NearerToToday(best *Shape) []*Shape {
-	nearer := lists.Where(sp.shapes, func(h *Shape) bool {
+	nearer := lists.Filter(sp.shapes, func(h *Shape) bool {
 		for axis, label := range h.labels {
 			if !best.Has(axis, label) && (sp.today[axis] == "" || sp.changesOn(h, axis)) {
 				return false

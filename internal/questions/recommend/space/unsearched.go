@@ -39,9 +39,9 @@ func (s *Scope) openRouters(b *config.Base) []keys.Value {
 	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || today != nil && today.Router != nil {
 		return nil
 	}
-	return lists.Where(s.routers(b)[0].Values, func(v keys.Value) bool {
+	return lists.Filter(s.routers(b)[0].Values, func(v keys.Value) bool {
 		isLikely := slices.Contains([]string{"least_loaded", "cache_aware", s.likeliestRouter()}, v.Label)
-		return isLikely && !s.isAdvisory(b, choice{Labels{tunable.Router: v.Label}, v.Set}, nil)
+		return isLikely && !s.isAdvisory(b, gridPoint{Labels{tunable.Router: v.Label}, v.Set}, nil)
 	})
 }
 

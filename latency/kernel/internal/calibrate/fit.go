@@ -36,7 +36,7 @@ func (c constant) move(l *kernel.Law, step float64) {
 // kernels are measurements of one kind of kernel on one GPU.
 type kernels struct {
 	gpu  hardware.GPU
-	rows []measured
+	rows []benchmarkRow
 }
 
 // ratio returns predicted / measured time for row i.

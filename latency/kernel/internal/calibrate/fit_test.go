@@ -17,7 +17,7 @@ import (
 )
 
 // parsed reads one row of a table, which is given as pairs of a column and its value.
-func parsed(t *testing.T, parse func(*table.Row) (measured, bool), pairs string) (measured, bool) {
+func parsed(t *testing.T, parse func(*table.Row) (benchmarkRow, bool), pairs string) (benchmarkRow, bool) {
 	cells := map[string]string{"latency": "1"}
 	for _, pair := range strings.Fields(pairs) {
 		column, value, _ := strings.Cut(pair, "=")
@@ -44,7 +44,7 @@ const (
 
 func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 	for _, c := range []struct {
-		parse            func(*table.Row) (measured, bool)
+		parse            func(*table.Row) (benchmarkRow, bool)
 		cells, kept, not string
 	}{
 		{gemmRow, gemmCells, "latency=0.1; gemm_dtype=fp8-block latency=0.6", "n=1023; k=1023; m=16385; gemm_dtype=x; gemm_dtype=fp8-block latency=0.59"},
@@ -86,12 +86,12 @@ func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
 }
 
 // gemms returns n products on a GPU that take the time of a law.
-func gemms(t *testing.T, name string, l kernel.Law, n int) (rows []measured) {
+func gemms(t *testing.T, name string, l kernel.Law, n int) (rows []benchmarkRow) {
 	gpu, err := hardware.Find(name)
 	expect.NoError(t, err)
 	for i := range n {
 		o := work.GEMMOp(precision.BF16, float64(int(1)<<(i%12)), float64(1024*(1+i%7)), 4096)
-		rows = append(rows, measured{op: o, ms: l.Terms(&o, &gpu).Ms()})
+		rows = append(rows, benchmarkRow{op: o, ms: l.Terms(&o, &gpu).Ms()})
 	}
 	return rows
 }
@@ -115,7 +115,7 @@ func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	few, err := fitted{}.add(h100, append(rows[1:], faulty))
 	expect.NoError(t, err)
 	expect.Same(t, "laws of 59 sound rows", len(few), 0)
-	f, err := fitted{}.add(h100, append(rows, measured{op: rows[0].op, ms: 99, backend: "fallback"}))
+	f, err := fitted{}.add(h100, append(rows, benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}))
 	expect.NoError(t, err)
 	wantLaw(t, f[0], truth)
 	expect.Says(t, "its row", f, fmt.Sprintf("gemm,h100-sxm,bf16,,%.3g,*,60,0.*,b,,0,0,%.3f", 1000*f[0].LaunchMs, f[0].Compute))
@@ -133,7 +133,7 @@ func TestFixedCostsAreLimitedByTheShortestTimeAndByTheH100(t *testing.T) {
 	of := func(k key, timesMs ...float64) *law {
 		l := &law{key: k, Law: kernel.Law{LaunchMs: 5}}
 		for _, ms := range timesMs {
-			l.rows = append(l.rows, measured{wholeMs: ms})
+			l.rows = append(l.rows, benchmarkRow{wholeMs: ms})
 		}
 		return l
 	}

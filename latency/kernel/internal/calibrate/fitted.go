@@ -42,7 +42,7 @@ func (f fitted) find(k key) *law {
 const minRows = 60
 
 // add fits a law for each kind of kernel in a table.
-func (f fitted) add(t *operators, rows []measured) (fitted, error) {
+func (f fitted) add(t *operators, rows []benchmarkRow) (fitted, error) {
 	gpu, err := hardware.Find(t.gpu)
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (l *law) keepMainBackend() {
 			main = m.backend
 		}
 	}
-	l.rows = slices.DeleteFunc(l.rows, func(m measured) bool { return m.backend != main })
+	l.rows = slices.DeleteFunc(l.rows, func(m benchmarkRow) bool { return m.backend != main })
 }
 
 // promptFill is SMs × queries per tile. The 192 comes from cuDNN's chunks on B200.

@@ -15,11 +15,11 @@ import (
 type operators struct {
 	gpu, file string
 	engine    string // "": vLLM, whose laws hold for all engines without a table
-	row       func(r *table.Row) (measured, bool)
+	row       func(r *table.Row) (benchmarkRow, bool)
 }
 
-// measured is one benchmark row. beside lists other operators that ms includes.
-type measured struct {
+// benchmarkRow is one benchmark row. beside lists other operators that ms includes.
+type benchmarkRow struct {
 	op      work.Op
 	family  string
 	ms      float64
@@ -30,7 +30,7 @@ type measured struct {
 
 // tables lists the benchmark tables in dependency order: some laws start from earlier ones.
 var tables = func() (list []operators) {
-	add := func(name string, row func(r *table.Row) (measured, bool), stems ...string) {
+	add := func(name string, row func(r *table.Row) (benchmarkRow, bool), stems ...string) {
 		for _, stem := range stems {
 			t := operators{file: "aiconfigurator/" + stem + "_" + name + ".csv.gz", row: row}
 			words := strings.Split(stem, "_") // GPU, engine, version
@@ -57,7 +57,7 @@ var tables = func() (list []operators) {
 	return list
 }()
 
-func (t *operators) read(folder string) ([]measured, error) {
+func (t *operators) read(folder string) ([]benchmarkRow, error) {
 	path := filepath.Join(folder, t.file)
 	f, err := os.Open(path)
 	if err != nil {
@@ -68,7 +68,7 @@ func (t *operators) read(folder string) ([]measured, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []measured
+	var list []benchmarkRow
 	for r := range rows.Rows() {
 		if m, ok := t.row(r); ok {
 			list = append(list, m)
@@ -79,7 +79,7 @@ func (t *operators) read(folder string) ([]measured, error) {
 
 // gemmRow skips tiny matrices. Short fp8-block rows measure eager launch overhead rather than the
 // kernel, so it skips those too.
-func gemmRow(r *table.Row) (measured, bool) {
+func gemmRow(r *table.Row) (benchmarkRow, bool) {
 	m := r.Number("m")
 	n := r.Number("n")
 	k := r.Number("k")
@@ -87,13 +87,13 @@ func gemmRow(r *table.Row) (measured, bool) {
 	ms := r.Number("latency")
 	measuresLaunch := format == precision.FP8Block && ms < 0.6
 	if err != nil || n < 1024 || k < 1024 || m > 16384 || measuresLaunch {
-		return measured{}, false
+		return benchmarkRow{}, false
 	}
-	return measured{op: work.GEMMOp(format, m, n, k), ms: ms}, true
+	return benchmarkRow{op: work.GEMMOp(format, m, n, k), ms: ms}, true
 }
 
 // contextRow accepts prefill attention with at least one tile of queries.
-func contextRow(r *table.Row) (measured, bool) {
+func contextRow(r *table.Row) (benchmarkRow, bool) {
 	m := attention(r, work.ContextAttention)
 	s := &m.op.Shape
 	return m, s.Window == 0 && s.Seqs*s.New >= 128
@@ -102,7 +102,7 @@ func contextRow(r *table.Row) (measured, bool) {
 // decodeRow accepts decodes over at least 256 tokens. It skips KV caches of 1 to 200 MB, which stay
 // in L2 between repetitions. Long sequences are always kept, since they determine how many
 // sequences saturate the GPU.
-func decodeRow(r *table.Row) (measured, bool) {
+func decodeRow(r *table.Row) (benchmarkRow, bool) {
 	m := attention(r, work.DecodeAttention)
 	s := &m.op.Shape
 	avoidsL2 := m.op.Cache <= 1e6 || m.op.Cache >= 200e6
@@ -111,13 +111,13 @@ func decodeRow(r *table.Row) (measured, bool) {
 }
 
 // expertRow skips expert-parallel rows, which time only the busiest GPU.
-func expertRow(r *table.Row) (measured, bool) {
+func expertRow(r *table.Row) (benchmarkRow, bool) {
 	format, err := precision.Find(r.Text("moe_dtype"))
 	if err != nil || r.Int("moe_ep_size") != 1 || r.Int("num_experts") > 600 {
-		return measured{}, false
+		return benchmarkRow{}, false
 	}
 	if source := r.Text("kernel_source"); strings.Contains(source, "modeloptfp8moe_flashinfer_cutlass") {
-		return measured{}, false // reaches a fifth of the bandwidth: engines choose other kernels
+		return benchmarkRow{}, false // reaches a fifth of the bandwidth: engines choose other kernels
 	}
 	tokens := r.Number("num_tokens")
 	topK := r.Int("topk")
@@ -130,7 +130,7 @@ func expertRow(r *table.Row) (measured, bool) {
 		Tokens: tokens, Hidden: r.Int("hidden_size"), Width: r.Int("inter_size"), Experts: experts, TopK: topK,
 		GPUs: r.Int("moe_tp_size"), Parts: 1, Distinct: distinct,
 	})
-	return measured{op: o, family: expertFamily(r.Text("kernel_source")), ms: r.Number("latency")}, true
+	return benchmarkRow{op: o, family: expertFamily(r.Text("kernel_source")), ms: r.Number("latency")}, true
 }
 
 // expertFamily extracts the family from a kernel name.

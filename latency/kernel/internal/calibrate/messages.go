@@ -66,7 +66,7 @@ func (t *collectives) fit(folder string) ([]string, error) {
 		return nil, err
 	}
 	var order []group
-	samples := map[group][]measured{}
+	samples := map[group][]benchmarkRow{}
 	for r := range rows.Rows() {
 		class, ok := t.class(r)
 		if !ok {
@@ -77,7 +77,7 @@ func (t *collectives) fit(folder string) ([]string, error) {
 		if samples[k] == nil {
 			order = append(order, k)
 		}
-		samples[k] = append(samples[k], measured{op: work.Op{Moved: kernel.Wire(&o)}, ms: r.Number("latency")})
+		samples[k] = append(samples[k], benchmarkRow{op: work.Op{Moved: kernel.Wire(&o)}, ms: r.Number("latency")})
 	}
 	var lines []string
 	for _, k := range order {
@@ -90,7 +90,7 @@ func (t *collectives) fit(folder string) ([]string, error) {
 
 // fitMessage models a collective as a memory-bound kernel with the bandwidth of the link, and returns
 // its line of messages.csv.
-func fitMessage(gpu hardware.GPU, k group, name, file string, samples []measured) (line string, ok bool) {
+func fitMessage(gpu hardware.GPU, k group, name, file string, samples []benchmarkRow) (line string, ok bool) {
 	wire := kernels{gpu, samples}
 	wire.gpu.Bandwidth = gpu.Between(k.ranks)
 	c := wire.fit(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launch, memory)
@@ -114,7 +114,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	samples := map[work.Class][]measured{}
+	samples := map[work.Class][]benchmarkRow{}
 	for r := range rows.Rows() {
 		if method == work.HighThroughput && r.Int("dispatch_sms") != sms {
 			continue
@@ -122,7 +122,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 		route := work.Route{Method: method, GPUs: gpus, Experts: r.Int("num_experts"), TopK: r.Int("num_topk")}
 		dispatch, combine := route.Ops(r.Number("num_token")*r.Number("hidden_size"), precision.FP8Block)
 		for _, o := range []work.Op{dispatch, combine} {
-			samples[o.Class] = append(samples[o.Class], measured{op: work.Op{Moved: o.Message}, ms: r.Number(o.Name+column) / 1e3})
+			samples[o.Class] = append(samples[o.Class], benchmarkRow{op: work.Op{Moved: o.Message}, ms: r.Number(o.Name+column) / 1e3})
 		}
 	}
 	var lines []string

@@ -11,7 +11,7 @@ import (
 )
 
 // attention parses a row of grouped-query attention. Zero KV heads means one per query head.
-func attention(r *table.Row, class work.Class) measured {
+func attention(r *table.Row, class work.Class) benchmarkRow {
 	s := work.Shape{
 		Heads: r.Int("num_heads"), KVHeads: cmp.Or(r.Int("num_key_value_heads"), r.Int("num_heads")), HeadDim: r.Int("head_dim"),
 		Window: max(0, r.OptionalInt("window_size")), Seqs: r.Number("batch_size"), New: r.Number("isl"), Before: r.Number("step"),
@@ -24,7 +24,7 @@ func attention(r *table.Row, class work.Class) measured {
 		cache = precision.FP8
 	}
 	o := work.AttentionOp(class, cache, s)
-	return measured{op: o, family: o.Family(), backend: r.Text("kernel_source"), ms: r.Number("latency")}
+	return benchmarkRow{op: o, family: o.Family(), backend: r.Text("kernel_source"), ms: r.Number("latency")}
 }
 
 // powerLaw returns the expected number of distinct experts if expert i is chosen with a probability
@@ -75,13 +75,13 @@ func unquantized(r *table.Row) bool {
 }
 
 // latentDecodeRow parses a decode row of an MLA module benchmark.
-func latentDecodeRow(r *table.Row) (measured, bool) {
+func latentDecodeRow(r *table.Row) (benchmarkRow, bool) {
 	n, h := r.Number("batch_size"), r.Number("num_heads")
 	length := r.Number("isl") + r.Number("step")
 	if !unquantized(r) || length < 256 {
-		return measured{}, false
+		return benchmarkRow{}, false
 	}
-	return measured{
+	return benchmarkRow{
 		op: work.Op{
 			Class: work.LatentDecode, Format: precision.BF16,
 			FLOPs: 2 * h * headOfLatentVect * n * length, Cache: bytesOfVector * n * length, Moved: 4 * h * latentRank * n,
@@ -91,15 +91,15 @@ func latentDecodeRow(r *table.Row) (measured, bool) {
 }
 
 // latentContextRow parses a prefill row. It skips short prompts, which run the decode kernel.
-func latentContextRow(r *table.Row) (measured, bool) {
+func latentContextRow(r *table.Row) (benchmarkRow, bool) {
 	n := r.Number("batch_size")
 	q := r.Number("isl")
 	x := r.Number("step")
 	h := r.Number("num_heads")
 	if !unquantized(r) || q < 256 {
-		return measured{}, false
+		return benchmarkRow{}, false
 	}
-	return measured{
+	return benchmarkRow{
 		op: work.Op{
 			Class: work.LatentContext, Format: precision.BF16,
 			FLOPs: 2 * h * wideHead * n * (q*x + q*(q+1)/2), Cache: bytesOfVector * n * (q + x), Moved: 2 * h * wideHead * n * (2*q + x),

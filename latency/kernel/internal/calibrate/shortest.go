@@ -9,7 +9,7 @@ import (
 
 // shortest returns the least measured time of the rows, in ms.
 func (k *kernels) shortest() float64 {
-	return slices.MinFunc(k.rows, func(a, b measured) int { return cmp.Compare(a.wholeMs, b.wholeMs) }).wholeMs
+	return slices.MinFunc(k.rows, func(a, b benchmarkRow) int { return cmp.Compare(a.wholeMs, b.wholeMs) }).wholeMs
 }
 
 // supported holds the laws of experts whose fixed cost may exceed the shortest time of their table, which is

@@ -23,7 +23,7 @@ func (m *member) add(blocks []uint64) {
 	if m.prompts == 1 {
 		m.blocks = blocks
 	}
-	m.blocks = m.blocks[:lists.Common(m.blocks, blocks)]
+	m.blocks = m.blocks[:lists.CommonPrefixLen(m.blocks, blocks)]
 }
 
 // grouping counts the groups so far.
@@ -40,7 +40,7 @@ func assignGroups(members []*member) {
 // assign groups the sorted members of a subtree, deepest prefixes first, and returns those that
 // reuse more blocks under the parent's prefix of outer blocks.
 func (g *grouping) assign(members []*member, outer int) (free []*member) {
-	length := outer + lists.Common(members[0].blocks[outer:], members[len(members)-1].blocks[outer:])
+	length := outer + lists.CommonPrefixLen(members[0].blocks[outer:], members[len(members)-1].blocks[outer:])
 	for len(members) > 0 && len(members[0].blocks) == length {
 		free, members = append(free, members[0]), members[1:]
 	}

@@ -69,7 +69,7 @@ func (c conversation) entries(o *taskgraph.Owner, entries []jsonrow.Value, zeroM
 		}
 		n := c.Call("", e.Get("in").Tokens(), e.Get("out").Tokens())
 		ids := c.blockIDs(e.Opt("hash_ids"), n.InputTokens)
-		kept := lists.Common(previous, ids)
+		kept := lists.CommonPrefixLen(previous, ids)
 		n.InputTokens -= int32(kept * c.Header.BlockSize)
 		n.Input, previous = c.Blocks(ids[kept:], n.InputTokens, c.scope), ids
 		o.Keep(&n, kept*c.Header.BlockSize)
