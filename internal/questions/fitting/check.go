@@ -177,7 +177,7 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	if err := f.match(ctx, !focus.Queued); err != nil {
 		return nil, err
 	}
-	if focus.Queued && like.With == "" && f.ratio(0, ttft) > rareFactor {
+	if focus.Queued && like.With == "" && f.measuredOverSimulated(0, ttft) > rareFactor {
 		return nil, nil
 	}
 	var set []keys.Assignment
@@ -212,7 +212,7 @@ func (f *fitter) match(ctx context.Context, prefillToo bool) (err error) {
 		return err
 	}
 	now := &f.current[0]
-	ratio := f.ratio(0, ttft)
+	ratio := f.measuredOverSimulated(0, ttft)
 	prefillDiffers := beyond(ratio, 1+maxMedianError) && now.medians.TTFTMs > longestFrontMs && !now.queued()
 	if !prefillToo || !prefillDiffers {
 		return nil

@@ -26,66 +26,70 @@ type Outcome struct {
 	Refusal error
 }
 
-// Solve fits the correction. An error other than that of ctx means that the description is wrong.
+// Solve fits the correction. An error other than that of ctx means that the configuration is wrong.
 func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	f := &fitter{measuredFleet: c.servers, loads: c.loads}
-	before, err := f.simulate(ctx, onlyFactor(1))
+	uncorrected, err := f.simulate(ctx, onlyFactor(1))
 	if err != nil {
 		return nil, err
 	}
-	if err := f.solve(ctx, before); err != nil {
+	if err := f.solve(ctx, uncorrected); err != nil {
 		return nil, err
 	}
-	o := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
-	f.inRange = f.isInRange(before)
-	o.Findings, o.Refusal = f.validateFit(ctx)
-	f.nameAlternatives(ctx, o)
-	o.Findings.Join(c.Findings...)
-	o.Card = f.card(before)
-	if err := f.predictAsText(ctx, o.Card); err != nil {
+
+	outcome := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
+	f.inRange = f.isInRange(uncorrected)
+	outcome.Findings, outcome.Refusal = f.validateFit(ctx)
+	f.nameAlternatives(ctx, outcome)
+	outcome.Findings.Join(c.Findings...)
+
+	outcome.Card = f.card(uncorrected)
+	if err := f.predictAsText(ctx, outcome.Card); err != nil {
 		return nil, err
 	}
 	if err := f.keepAcceptance(); err != nil {
 		return nil, err
 	}
-	if err := f.store(o); err != nil {
+	if err := f.store(outcome); err != nil {
 		return nil, err
 	}
+
 	if c.heldOut != nil {
-		o.HeldOut, err = f.predict(ctx, c.heldOut, o.Card)
+		outcome.HeldOut, err = f.predict(ctx, c.heldOut, outcome.Card)
 	}
-	return o, cmp.Or(err, ctx.Err())
+	return outcome, cmp.Or(err, ctx.Err())
 }
 
 // parameters are the values that a correction fits.
 type parameters struct {
-	factor    float64
-	requestMs float64 // replaces the described time per request, with its tokenizing; NaN keeps that
+	factor    float64 // on the time of all forward passes
+	requestMs float64 // replaces the configured time per request, with its tokenizing; NaN keeps that
 	tokenUs   float64 // if not 0, tokenizing takes this long per prompt token, in addition to requestMs
 	terms     terms.Terms
 }
 
-// onlyFactor returns parameters that keep the described time outside the engine.
+// onlyFactor returns parameters that keep the configured time outside the engine.
 func onlyFactor(factor float64) parameters {
 	return parameters{factor: factor, requestMs: math.NaN(), terms: terms.None}
 }
 
-func (k parameters) withFactor(factor float64) parameters {
-	k.factor = factor
-	return k
+func (p parameters) withFactor(factor float64) parameters {
+	p.factor = factor
+	return p
 }
 
-func (k parameters) withFront(requestMs, tokenUs float64) parameters {
-	k.requestMs, k.tokenUs = requestMs, tokenUs
-	return k
+// withFront replaces the times in front of the engine.
+func (p parameters) withFront(requestMs, tokenUs float64) parameters {
+	p.requestMs, p.tokenUs = requestMs, tokenUs
+	return p
 }
 
 // Limits of the search.
 const (
 	largestFactor = 16 // the factor stays between 1/16 and 16
 	searchRounds  = 10
-	closeEnough   = 0.01
-	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the description may
+	closeEnough   = 0.01 // the relative error at which a search stops
+	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the configuration may
 	// lack, such as cached prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
 	ttftWeight = 0.5
 	// maxTTFTError is the relative error of the median TTFT beyond which it has a cause that the two parameters do
@@ -105,60 +109,70 @@ type fitter struct {
 	*measuredFleet
 	loads []*measurement.Load
 
-	params  parameters
-	current []simulatedLoad // each load, simulated with those parameters
-	// withTTFT says for each load whether its TTFT counts.
-	withTTFT  []bool
-	ambiguous []int // the summaries that do not determine the time per request
+	params  parameters      // where the search stands
+	current []simulatedLoad // each load, simulated with params
+
+	withTTFT       []bool // for each load, whether its TTFT counts in the fit
+	ambiguousLoads []int  // indexes of the summaries that do not determine the time per request
+
 	solution  *fit.Found
-	names     []string // names of the parameters in found
-	runs      int
-	inRange   bool // see [fitter.isInRange]
+	knobNames []string // of the values in solution
+	numRuns   int      // calls of [fitter.simulate]
+	inRange   bool     // see [fitter.isInRange]
 }
+
+// isSummary reports whether a load has only a benchmark's medians or means, and no times of single requests.
+func isSummary(load *measurement.Load) bool { return load.Times == nil }
 
 // simulate runs all loads.
-func (f *fitter) simulate(ctx context.Context, k parameters) ([]simulatedLoad, error) {
-	f.runs++
-	return f.run(ctx, f.loads, k)
+func (f *fitter) simulate(ctx context.Context, params parameters) ([]simulatedLoad, error) {
+	f.numRuns++
+	return f.run(ctx, f.loads, params)
 }
 
-func (f *fitter) moveTo(ctx context.Context, k parameters) (err error) {
-	f.params = k
-	f.current, err = f.simulate(ctx, k)
+// moveTo sets f.params, and simulates f.current with them.
+func (f *fitter) moveTo(ctx context.Context, params parameters) (err error) {
+	f.params = params
+	f.current, err = f.simulate(ctx, params)
 	return err
 }
 
 // solve estimates each parameter from the metric that depends most on it, and then refines both together.
 // The terms come last, and leave the factor as it is.
-func (f *fitter) solve(ctx context.Context, before []simulatedLoad) error {
-	f.params, f.current = onlyFactor(1), before
+func (f *fitter) solve(ctx context.Context, uncorrected []simulatedLoad) error {
+	f.params, f.current = onlyFactor(1), uncorrected
 	f.withTTFT = make([]bool, len(f.loads))
+
 	if err := f.searchFactor(ctx, closeEnough); err != nil {
 		return err
 	}
 	if err := f.fitImageTime(ctx); err != nil {
 		return err
 	}
-	if f.params.factor < minFactor/2 || f.params.factor > 2*maxFactor { // The fit will be refused whatever refine finds.
+
+	// A factor this far off will be refused, whatever refine finds.
+	if f.params.factor < minFactor/2 || f.params.factor > 2*maxFactor {
 		return nil
 	}
+
 	if err := f.estimateTokenTime(ctx); err != nil {
 		return err
 	}
-	mostMs, err := f.estimateRequestTime(ctx)
+	maxRequestMs, err := f.estimateRequestTime(ctx)
 	if err != nil {
 		return err
 	}
-	if err := f.refine(ctx, mostMs); err != nil {
+
+	if err := f.refine(ctx, maxRequestMs); err != nil {
 		return err
 	}
-	return f.fitTerms(ctx, before)
+	return f.fitTerms(ctx, uncorrected)
 }
 
 // metric is one of the three latencies of a request.
 type metric struct {
-	name string
-	of   func(measurement.Times) float64
+	name    string
+	valueMs func(measurement.Times) float64
 }
 
 var (
@@ -170,30 +184,30 @@ var (
 // primaryMetric returns the metric to which the factor is fitted. That is TPOT, which tells most about the time of
 // a pass, if a quarter of the load's requests have it. Otherwise it is the total latency on the same condition,
 // and last the TTFT, with which nothing checks the time of output tokens.
-func primaryMetric(l *measurement.Load) metric {
-	for _, f := range []metric{tpot, e2e} {
-		known := 0
-		for _, t := range l.Times {
-			if f.of(t) > 0 {
-				known++
+func primaryMetric(load *measurement.Load) metric {
+	for _, m := range []metric{tpot, e2e} {
+		timedRequests := 0
+		for _, t := range load.Times {
+			if m.valueMs(t) > 0 {
+				timedRequests++
 			}
 		}
-		if f.of(l.Medians) > 0 && 4*known >= len(l.Times) {
-			return f
+		if m.valueMs(load.Medians) > 0 && 4*timedRequests >= len(load.Times) {
+			return m
 		}
 	}
 	return ttft
 }
 
-// ratio returns the measured median of a metric, divided by the simulated one, for the i-th load.
-func (f *fitter) ratio(i int, of metric) float64 {
-	return of.of(f.loads[i].Medians) / of.of(f.current[i].medians)
+// measuredOverSimulated returns the measured median of a metric, divided by the simulated one, for the i-th load.
+func (f *fitter) measuredOverSimulated(i int, m metric) float64 {
+	return m.valueMs(f.loads[i].Medians) / m.valueMs(f.current[i].medians)
 }
 
-// meanRatio returns the ratio of each load's primary metric, averaged over the loads.
+// meanRatio returns the measured over the simulated primary metric, averaged over the loads.
 func (f *fitter) meanRatio() (mean float64) {
-	for i, l := range f.loads {
-		mean += f.ratio(i, primaryMetric(l)) / float64(len(f.loads))
+	for i, load := range f.loads {
+		mean += f.measuredOverSimulated(i, primaryMetric(load)) / float64(len(f.loads))
 	}
 	return mean
 }
@@ -203,29 +217,34 @@ func (f *fitter) meanRatio() (mean float64) {
 // fast and another too slow, the search interpolates between them (regula falsi).
 func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	type probe struct{ factor, ratio float64 }
-	var fast, slow probe
+	var tooFast, tooSlow probe // zero until such a probe is found
+
 	for range searchRounds {
-		here := probe{f.params.factor, f.meanRatio()}
-		if !(here.ratio > 0) || math.IsInf(here.ratio, 0) {
+		latest := probe{f.params.factor, f.meanRatio()}
+		if !(latest.ratio > 0) || math.IsInf(latest.ratio, 0) {
 			return errNoSimulatedTime
 		}
-		if math.Abs(here.ratio-1) < tolerance {
+		if math.Abs(latest.ratio-1) < tolerance {
 			break
 		}
-		if here.ratio > 1 {
-			fast = here
+
+		if latest.ratio > 1 {
+			tooFast = latest
 		} else {
-			slow = here
+			tooSlow = latest
 		}
-		next := min(max(here.factor*here.ratio, 1.0/largestFactor), largestFactor)
-		if fast.factor > 0 && slow.factor > 0 {
-			share := (1 - 1/fast.ratio) / (1/slow.ratio - 1/fast.ratio)
-			next = fast.factor + float64(min(max(share, 0.15), 0.85)*(slow.factor-fast.factor))
+
+		nextFactor := min(max(latest.factor*latest.ratio, 1.0/largestFactor), largestFactor)
+		if tooFast.factor > 0 && tooSlow.factor > 0 {
+			fraction := (1 - 1/tooFast.ratio) / (1/tooSlow.ratio - 1/tooFast.ratio)
+			fraction = min(max(fraction, 0.15), 0.85) // away from both ends, so that the interval shrinks
+			nextFactor = tooFast.factor + float64(fraction*(tooSlow.factor-tooFast.factor))
 		}
-		if next == here.factor {
+
+		if nextFactor == latest.factor {
 			break
 		}
-		if err := f.moveTo(ctx, f.params.withFactor(next)); err != nil {
+		if err := f.moveTo(ctx, f.params.withFactor(nextFactor)); err != nil {
 			return err
 		}
 	}
@@ -234,56 +253,81 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 
 // estimateRequestTime sets the time per request to the mean residual TTFT of the loads that reveal it, and decides
 // for each load whether its TTFT counts in the fit. It returns an upper bound for that time, or 0 if only the
-// factor is fitted. That is so if the user has stated the time, or if each load has one of these faults:
+// factor is fitted, because no load reveals the time and has a TTFT that counts.
+func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64, err error) {
+	revealingLoads, err := f.classifyTTFTs(ctx)
+	if err != nil {
+		return 0, err
+	}
+
+	maxRequestMs = math.Inf(1)
+	meanResidualMs := 0.0
+	for _, i := range revealingLoads {
+		maxRequestMs = min(maxRequestMs, f.longestRequestTime(i))
+		meanResidualMs += f.residualMs(i) / float64(len(revealingLoads))
+	}
+	if revealingLoads != nil {
+		requestMs := min(max(meanResidualMs, 0), maxRequestMs)
+		if err := f.moveTo(ctx, f.params.withFront(requestMs, f.params.tokenUs)); err != nil {
+			return 0, err
+		}
+	}
+
+	f.excludeUnexplainedTTFTs()
+	if slices.ContainsFunc(revealingLoads, func(i int) bool { return f.withTTFT[i] }) {
+		return maxRequestMs, nil
+	}
+
+	// No load supports an estimate, so go back to the configured time.
+	if !math.IsNaN(f.params.requestMs) {
+		return 0, f.moveTo(ctx, onlyFactor(f.params.factor))
+	}
+	return 0, nil
+}
+
+// classifyTTFTs sets f.withTTFT and f.ambiguousLoads, and returns the indexes of the loads that reveal the time per
+// request. It returns none if the user has set that time. A load does not reveal it in these cases:
 //   - It has no usable TTFT, as when its answers were not streamed.
 //   - Its requests mostly queued, so that the time is lost in the wait.
 //   - Its residual is not about constant: it scatters by more than half a second, or than both itself and 50 ms.
 //   - It is a summary whose residual exceeds half a second, or is ambiguous: see [fitter.isAmbiguous].
-//   - Its median TTFT stays more than 30 % off, although its TPOT matches.
-func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err error) {
-	var informative []int
-	mostMs = math.Inf(1)
-	for i, l := range f.loads {
+func (f *fitter) classifyTTFTs(ctx context.Context) (revealingLoads []int, err error) {
+	for i, load := range f.loads {
 		queued := f.current[i].queued()
 		// In a rebuilt load, the time in a queue depends more on the random arrivals than on the passes.
-		f.withTTFT[i] = l.Medians.TTFTMs > 0 && primaryMetric(l).name != e2e.name && !(queued && l.Rebuilt)
-		noisy := f.current[i].scatterMs(l) > max(usualScatterMs, min(f.residualMs(i), longestFrontMs))
-		hidesQueue := l.Times == nil && f.residualMs(i) > longestFrontMs
+		queuedByChance := queued && load.Rebuilt
+		f.withTTFT[i] = load.Medians.TTFTMs > 0 && primaryMetric(load).name != e2e.name && !queuedByChance
+
+		residualMs := f.residualMs(i)
+		noisy := f.current[i].scatterMs(load) > max(usualScatterMs, min(residualMs, longestFrontMs))
+		hidesQueue := isSummary(load) && residualMs > longestFrontMs
 		if !f.withTTFT[i] || queued || noisy || hidesQueue || f.statesRequestTime() {
 			continue
 		}
-		switch ambiguous, err := f.isAmbiguous(ctx, i); {
-		case err != nil:
-			return 0, err
-		case ambiguous:
+
+		ambiguous, err := f.isAmbiguous(ctx, i)
+		if err != nil {
+			return nil, err
+		}
+		if ambiguous {
 			f.withTTFT[i] = false
-			f.ambiguous = append(f.ambiguous, i)
-		default:
-			informative = append(informative, i)
-			mostMs = min(mostMs, f.longestRequestTime(i))
+			f.ambiguousLoads = append(f.ambiguousLoads, i)
+		} else {
+			revealingLoads = append(revealingLoads, i)
 		}
 	}
-	if informative != nil {
-		estimateMs := 0.0
-		for _, i := range informative {
-			estimateMs += f.residualMs(i) / float64(len(informative))
-		}
-		if err := f.moveTo(ctx, f.params.withFront(min(max(estimateMs, 0), mostMs), f.params.tokenUs)); err != nil {
-			return 0, err
-		}
-	}
-	for i, l := range f.loads {
-		if primaryMetric(l).name == tpot.name && !f.current[i].queued() && math.Abs(1/f.ratio(i, ttft)-1) > maxTTFTError {
+	return revealingLoads, nil
+}
+
+// excludeUnexplainedTTFTs leaves a load's TTFT out of the fit if it is more than maxTTFTError off, although the factor
+// was fitted to the load's TPOT and the simulated requests did not mostly queue.
+func (f *fitter) excludeUnexplainedTTFTs() {
+	for i, load := range f.loads {
+		ttftError := math.Abs(1/f.measuredOverSimulated(i, ttft) - 1)
+		if primaryMetric(load).name == tpot.name && !f.current[i].queued() && ttftError > maxTTFTError {
 			f.withTTFT[i] = false
 		}
 	}
-	switch {
-	case slices.ContainsFunc(informative, func(i int) bool { return f.withTTFT[i] }):
-		return mostMs, nil
-	case !math.IsNaN(f.params.requestMs):
-		return 0, f.moveTo(ctx, onlyFactor(f.params.factor))
-	}
-	return 0, nil
 }
 
 // isAmbiguous reports whether a load is a summary that cannot tell the time per request from a wait for other prompts.
@@ -291,32 +335,40 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err e
 // time per request itself. It may vary with these by 20 ms, or by a third of the least residual if that is more.
 func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	const toleratedMs = 20
-	l, now := f.loads[i], &f.current[i]
-	others, err := l.OtherSpreads()
-	if err != nil || l.Times != nil {
+	load, simulated := f.loads[i], &f.current[i]
+	otherSpreads, err := load.OtherSpreads()
+	if err != nil || !isSummary(load) {
 		return false, err
 	}
-	all, err := f.run(ctx, append(others, l), f.params.withFront(max(0, f.residualMs(i)), f.params.tokenUs))
+
+	// Simulate each spread of the outputs, with the whole residual as the time per request.
+	params := f.params.withFront(max(0, f.residualMs(i)), f.params.tokenUs)
+	variants, err := f.run(ctx, append(otherSpreads, load), params)
 	var inEngineMs []float64
-	for _, s := range append(all, *now) {
+	for _, s := range append(variants, *simulated) {
 		inEngineMs = append(inEngineMs, s.medians.TTFTMs-s.frontMs)
 	}
 	shortestMs := slices.Min(inEngineMs)
 	longestMs := slices.Max(inEngineMs)
-	limitMs := max(toleratedMs, (l.Medians.TTFTMs-longestMs)/3)
-	chanceMs := stats.Variation(now.ttftsMs) * now.medians.TTFTMs
-	hasOtherCause := shortestMs > (1+maxTTFTError)*l.Medians.TTFTMs // such as cache hits
+
+	limitMs := max(toleratedMs, (load.Medians.TTFTMs-longestMs)/3)
+	chanceMs := stats.Variation(simulated.ttftsMs) * simulated.medians.TTFTMs
+	hasOtherCause := shortestMs > (1+maxTTFTError)*load.Medians.TTFTMs // such as cache hits
 	return !hasOtherCause && (chanceMs > limitMs || longestMs-shortestMs > limitMs), err
 }
 
 // residualMs returns a load's measured TTFT minus its simulated time in the engine. It compares the lower
 // quartiles, which have waited less. A summary has only medians.
 func (f *fitter) residualMs(i int) float64 {
-	const q = 0.25
-	if f.loads[i].Times == nil {
-		return f.loads[i].Medians.TTFTMs - f.current[i].medians.TTFTMs + f.current[i].frontMs
+	load, simulated := f.loads[i], &f.current[i]
+	if isSummary(load) {
+		return load.Medians.TTFTMs - simulated.medians.TTFTMs + simulated.frontMs
 	}
-	return quantileOf(f.loads[i], q).TTFTMs - measurement.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
+
+	const lowerQuartile = 0.25
+	measuredMs := quantileOf(load, lowerQuartile).TTFTMs
+	simulatedMs := measurement.Quantiles(simulated.times, lowerQuartile).TTFTMs
+	return measuredMs - simulatedMs + simulated.frontMs
 }
 
 // longestRequestTime returns an upper bound for the time per request. It comes from the fastest hundredth of the
@@ -324,33 +376,35 @@ func (f *fitter) residualMs(i int) float64 {
 // engine is taken as certain: a measured TTFT of 60 ms and a simulated 40 ms give 60 - 20 = 40 ms.
 func (f *fitter) longestRequestTime(i int) float64 {
 	const fastest = 0.01
-	l, now := f.loads[i], &f.current[i]
-	ttftMs := quantileOf(l, fastest).TTFTMs
-	if l.Times == nil {
+	load, simulated := f.loads[i], &f.current[i]
+	ttftMs := quantileOf(load, fastest).TTFTMs
+	if isSummary(load) {
 		return ttftMs
 	}
-	engineMs := measurement.Quantiles(now.times, fastest).TTFTMs - now.frontMs
+
+	engineMs := measurement.Quantiles(simulated.times, fastest).TTFTMs - simulated.frontMs
 	return ttftMs - float64(min(max(engineMs, 0), ttftMs)/2)
 }
 
 // quantileOf returns a quantile of a load's times, or the medians of a summary.
-func quantileOf(l *measurement.Load, q float64) measurement.Times {
-	if l.Times == nil {
-		return l.Medians
+func quantileOf(load *measurement.Load, q float64) measurement.Times {
+	if isSummary(load) {
+		return load.Medians
 	}
-	return measurement.Quantiles(l.Times, q)
+	return measurement.Quantiles(load.Times, q)
 }
 
-// observe returns the statistics that the fit compares for the i-th load, from its measured or simulated times.
+// comparedStatistics returns the statistics that the fit compares for the i-th load, from its measured or simulated times.
 // The solver knows only TTFT and TPOT, so the primary metric takes the place of TPOT.
-func (f *fitter) observe(i int, list []measurement.Times) fit.Medians {
-	if l := f.loads[i]; l.Times == nil {
-		list = []measurement.Times{l.Summarize(list)}
+func (f *fitter) comparedStatistics(i int, times []measurement.Times) fit.Medians {
+	if load := f.loads[i]; isSummary(load) {
+		times = []measurement.Times{load.Summarize(times)}
 	}
+
 	primary := primaryMetric(f.loads[i])
-	requests := make([]fit.Request, len(list))
-	for j, t := range list {
-		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: primary.of(t), E2EMs: math.NaN()}
+	requests := make([]fit.Request, len(times))
+	for j, t := range times {
+		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: primary.valueMs(t), E2EMs: math.NaN()}
 		if f.withTTFT[i] && primary.name != ttft.name {
 			requests[j].TTFTMs = t.TTFTMs
 		}
@@ -359,47 +413,60 @@ func (f *fitter) observe(i int, list []measurement.Times) fit.Medians {
 }
 
 // refine fits both parameters together. The factor stays within 1.5 times its estimate, up or down, and the time
-// per request at most mostMs. If mostMs is 0, only the factor is fitted.
-func (f *fitter) refine(ctx context.Context, mostMs float64) error {
-	const reach = 1.5
-	rough := f.params
+// per request at most maxRequestMs. If maxRequestMs is 0, only the factor is fitted.
+func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
+	const maxChange = 1.5
+	estimate := f.params
+
+	// The solver sees the parameters as a list: the factor, and then any time per request.
 	loop := fit.Loop{TTFTWeight: ttftWeight, Knobs: []fit.Knob{
-		{Name: "passes", Prior: rough.factor, Low: rough.factor / reach, High: rough.factor * reach},
+		{Name: "passes", Prior: estimate.factor, Low: estimate.factor / maxChange, High: estimate.factor * maxChange},
 	}}
-	if mostMs > 0 {
-		loop.Knobs = append(loop.Knobs, fit.Knob{Name: "request", Prior: rough.requestMs / requestUnitMs, High: mostMs / requestUnitMs})
+	if maxRequestMs > 0 {
+		loop.Knobs = append(loop.Knobs, fit.Knob{
+			Name:  "request",
+			Prior: estimate.requestMs / requestUnitMs,
+			High:  maxRequestMs / requestUnitMs,
+		})
 	}
 	parametersAt := func(values []float64) parameters {
 		if len(values) == 1 {
 			return onlyFactor(values[0])
 		}
-		return onlyFactor(values[0]).withFront(values[1]*requestUnitMs, rough.tokenUs)
+		return onlyFactor(values[0]).withFront(values[1]*requestUnitMs, estimate.tokenUs)
 	}
-	for i, l := range f.loads {
-		list := l.Times
-		if list == nil {
-			list = []measurement.Times{l.Medians}
+
+	for i, load := range f.loads {
+		times := load.Times
+		if isSummary(load) {
+			times = []measurement.Times{load.Medians}
 		}
-		loop.Measured = append(loop.Measured, f.observe(i, list))
+		loop.Measured = append(loop.Measured, f.comparedStatistics(i, times))
 	}
+
 	loop.Simulate = func(values []float64) (medians []fit.Medians, err error) {
-		if k := parametersAt(values); k.factor != f.params.factor || cmp.Compare(k.requestMs, f.params.requestMs) != 0 {
-			err = f.moveTo(ctx, k)
+		params := parametersAt(values)
+		sameRequestTime := cmp.Compare(params.requestMs, f.params.requestMs) == 0 // unlike ==, true for two NaNs
+		if params.factor != f.params.factor || !sameRequestTime {
+			err = f.moveTo(ctx, params)
 		}
 		for i := range f.current {
-			medians = append(medians, f.observe(i, f.current[i].times))
+			medians = append(medians, f.comparedStatistics(i, f.current[i].times))
 		}
 		return medians, err
 	}
-	found, err := loop.Solve()
+
+	solution, err := loop.Solve()
 	if err != nil {
 		return err
 	}
-	f.solution = found
-	for _, k := range loop.Knobs {
-		f.names = append(f.names, k.Name)
+	f.solution = solution
+	for _, knob := range loop.Knobs {
+		f.knobNames = append(f.knobNames, knob.Name)
 	}
-	_, err = loop.Simulate(found.Values)
+
+	// The solver's last trial need not be its best, so move to the solution.
+	_, err = loop.Simulate(solution.Values)
 	return err
 }
 

@@ -120,7 +120,7 @@ func (f *fitter) isInRange(before []simulatedLoad) bool {
 	for i, l := range f.loads {
 		passes, ranged := f.passRange(l)
 		has := func(factor float64) bool { return passes.Low <= factor && factor <= passes.High }
-		ratio := primaryMetric(l).of(l.Medians) / primaryMetric(l).of(before[i].medians)
+		ratio := primaryMetric(l).valueMs(l.Medians) / primaryMetric(l).valueMs(before[i].medians)
 		if !ranged || !has(ratio) && !has(f.params.factor) {
 			return false
 		}
@@ -164,7 +164,7 @@ func (s *measuredFleet) refuseFactor(factor float64, size, check string, hitsExp
 // worstLoad returns the load whose primary metric is furthest off, and that error.
 func (f *fitter) worstLoad() (worst *measurement.Load, most float64) {
 	for i, l := range f.loads {
-		if off := math.Abs(1/f.ratio(i, primaryMetric(l)) - 1); off > most {
+		if off := math.Abs(1/f.measuredOverSimulated(i, primaryMetric(l)) - 1); off > most {
 			worst, most = l, off
 		}
 	}
@@ -196,8 +196,8 @@ func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 // from four real servers, where the factor times the ratio of the TTFTs is at least 0.82 wherever the TTFT is explained.
 func (f *fitter) promptsTooFast(i int) bool {
 	const short, withFactor, leastRequestMs = 0.9, 0.8, 1
-	factor, ratio := f.params.factor, f.ratio(i, ttft)
-	if factor >= short && slices.Contains(f.ambiguous, i) { // a shorter wait explains the TTFT as well
+	factor, ratio := f.params.factor, f.measuredOverSimulated(i, ttft)
+	if factor >= short && slices.Contains(f.ambiguousLoads, i) { // a shorter wait explains the TTFT as well
 		return false
 	}
 	bothLow := factor < 1 && ratio < short && factor*ratio < withFactor && !f.isShortByChance(i)
@@ -247,14 +247,14 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	}
 	if ratio := now.promptRatio(l); ratio > promptsApart {
 		found.Add("ttft_unexplained", "The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the correction is valid only for decode: check whether the servers use speculative decoding.", l.Name, ratio)
-	} else if rate := l.Figures.OutputRate; now.queued() && f.ratio(i, ttft) > 1+maxTTFTError && now.outputRate > (1+maxMedianError)*rate {
+	} else if rate := l.Figures.OutputRate; now.queued() && f.measuredOverSimulated(i, ttft) > 1+maxTTFTError && now.outputRate > (1+maxMedianError)*rate {
 		found.Add("ttft_unexplained", "%s has %s output tokens/s and a TTFT of %s, but the corrected simulation %s and %s, so it overstates the capacity. "+
 			"Your servers decoded about %.0f requests at a time: check their KV cache size and their limits on a batch.",
 			l.Name, human.Number(rate), human.Duration(l.Medians.TTFTMs),
 			human.Number(now.outputRate), human.Duration(now.medians.TTFTMs), rate*l.Medians.TPOTMs/1000)
-	} else if math.Abs(1/f.ratio(i, ttft)-1) > maxTTFTError {
+	} else if math.Abs(1/f.measuredOverSimulated(i, ttft)-1) > maxTTFTError {
 		remedy := "check for shared prefixes, speculative decoding, and the server's limits on a batch"
-		if slices.Contains(f.ambiguous, i) {
+		if slices.Contains(f.ambiguousLoads, i) {
 			remedy = "this summary cannot tell time outside the engine from a wait for other prompts. Save each request, or add a run at concurrency 1"
 		}
 		found.Add("ttft_unexplained", "The %s TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: %s.",

@@ -180,7 +180,7 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64
 // requests without images lack too is the time of a network or a gateway.
 func (f *fitter) imageResidualMs(i int) float64 {
 	const enough = 10
-	if f.loads[i].Times == nil {
+	if isSummary(f.loads[i]) {
 		return f.loads[i].Medians.TTFTMs - f.current[i].medians.TTFTMs
 	}
 	pool := &f.plan.Pools[0]

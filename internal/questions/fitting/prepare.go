@@ -101,7 +101,7 @@ func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun boo
 		if err := s.checkDrafts(l); err != nil {
 			return nil, err
 		}
-		if spread != nil && l.Times != nil {
+		if spread != nil && !isSummary(l) {
 			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
 		}
 		if o.Images.Count > 0 && !l.TakesImages {

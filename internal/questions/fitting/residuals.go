@@ -47,7 +47,7 @@ func (s *simulatedLoad) parts(l *measurement.Load, count int, key func(pair) flo
 func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 	primary := primaryMetric(l)
 	for _, part := range s.parts(l, 5, func(p pair) float64 { return p.arrivalMs }) {
-		ratios = append(ratios, medianOf(part, func(p pair) float64 { return primary.of(p.measured) / primary.of(p.simulated) }))
+		ratios = append(ratios, medianOf(part, func(p pair) float64 { return primary.valueMs(p.measured) / primary.valueMs(p.simulated) }))
 	}
 	return ratios
 }

@@ -360,7 +360,7 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f.loads[0].Cached = 0.25
 	f.loads[0].LeftOut = map[string]int{"a": 1, "b": 2}
 	f.current[0] = simulatedLoad{medians: times(110, 11), cached: math.NaN()}
-	f.names = []string{"passes"}
+	f.knobNames = []string{"passes"}
 	f.solution = &fit.Found{Effects: []float64{0.5}}
 	r := f.card(f.current).Requests
 	want.Same(t, "the described time", fmt.Sprint(r.RequestUs, r.Knobs[1].Value, r.Knobs[1].Prior, r.Knobs[1].Told, r.Knobs[0].Effect), "7000 0.7 0.7 false 50")

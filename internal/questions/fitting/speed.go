@@ -138,7 +138,7 @@ func (s *Speed) judge(serviceMs float64) {
 // is about ln n times the mean.
 func (s *Speed) allowForTail() {
 	f, e := &s.Load.Figures, s.Throughput
-	isUneven := s.Load.Times == nil && f.OutputTokens != math.Round(f.OutputTokens)
+	isUneven := isSummary(s.Load) && f.OutputTokens != math.Round(f.OutputTokens)
 	if !isUneven || e == nil || s.TPOT == nil || s.Stalled {
 		return
 	}

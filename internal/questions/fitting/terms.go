@@ -106,7 +106,7 @@ func (f *fitter) fitTerms(ctx context.Context, before []simulatedLoad) error {
 			continue
 		}
 		c.byTPOT = append(c.byTPOT, i)
-		if l.Medians.TTFTMs > 0 && !f.inOpenQueue(i) && !slices.Contains(f.ambiguous, i) {
+		if l.Medians.TTFTMs > 0 && !f.inOpenQueue(i) && !slices.Contains(f.ambiguousLoads, i) {
 			c.byTTFT = append(c.byTTFT, i)
 			longestMs = min(longestMs, f.longestRequestTime(i))
 		}
@@ -176,18 +176,18 @@ func (c *curveFit) estimate(ctx context.Context, x point) (estimate, error) {
 
 // logRatio returns the logarithm of a load's measured figure over the simulated one. The median of a few requests
 // jumps when one of them meets another prompt, so a load that lists them is compared by trimmed means.
-func (c *curveFit) logRatio(i int, of metric) float64 {
-	if c.loads[i].Times == nil {
-		return portablemath.Ln(c.ratio(i, of))
+func (c *curveFit) logRatio(i int, m metric) float64 {
+	if isSummary(c.loads[i]) {
+		return portablemath.Ln(c.measuredOverSimulated(i, m))
 	}
-	return trimmedLog(c.loads[i].Times, of) - trimmedLog(c.current[i].times, of)
+	return trimmedLog(c.loads[i].Times, m) - trimmedLog(c.current[i].times, m)
 }
 
 // trimmedLog returns the mean logarithm of a time, without the lowest and the highest tenth.
-func trimmedLog(list []measurement.Times, of metric) (mean float64) {
+func trimmedLog(list []measurement.Times, m metric) (mean float64) {
 	var known []float64
 	for _, t := range list {
-		if ms := of.of(t); ms > 0 {
+		if ms := m.valueMs(t); ms > 0 {
 			known = append(known, ms)
 		}
 	}

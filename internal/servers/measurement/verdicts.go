@@ -6,125 +6,169 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// sloComparison counts the requests that miss a target in a log and in its simulation.
+// sloComparison checks each request of a log against the SLO twice: with its logged latencies, and with its simulated
+// ones. If the two attainments are far apart, the simulation does not explain the log.
 type sloComparison struct {
-	sla           *metrics.SLA           // nil: nothing is judged
-	countsByClass map[string]*missCounts // by class if classes have their own targets, and otherwise all under ""
+	sla           *metrics.SLA           // nil: nothing is counted
+	countsByClass map[string]*missCounts // the only key is "", unless classes have their own SLOs
 }
 
-// missCounts holds the verdicts on some requests.
+// missCounts counts the SLO misses of one class of requests.
 type missCounts struct {
-	requests, partlyTimed         int // partial: the log lacks the time for one of their bounds
-	loggedMisses, simulatedMisses int // misses
-	failed                        int // in the log
-	unsimulated                   int // failed without output, so the simulation lacks them
+	requests        int
+	partlyTimed     int // the log lacks one of the latencies that the SLO limits
+	loggedMisses    int // includes the failed requests
+	simulatedMisses int
+	failed          int // in the log
+	unsimulated     int // failed without output, so the simulation lacks them
 }
 
-// countsFor returns the tally to which a request of a class belongs.
-func (v *sloComparison) countsFor(class string) *missCounts {
-	name := ""
-	if v.sla.OwnTargets() != nil {
-		name = metrics.ClassName(class)
-	}
-	if v.countsByClass[name] == nil {
-		v.countsByClass[name] = &missCounts{}
-	}
-	return v.countsByClass[name]
-}
-
-// attainments returns the measured and the simulated share of the requests that meet the SLO.
-func (n *missCounts) attainments() (measured, simulated float64) {
-	ran := n.requests - n.unsimulated
-	return float64(n.requests-n.loggedMisses) / float64(n.requests), float64(ran-n.simulatedMisses) / float64(ran)
-}
-
-// failedTimes holds the times of a failed request, which miss every bound.
+// failedTimes are the latencies of a failed request, which exceed every limit.
 var failedTimes = Times{math.Inf(1), math.Inf(1), math.Inf(1)}
 
-// differs reports whether one side has at least twice the misses of the other, and the difference is at least 10
-// requests and 1 % of all.
-func (n *missCounts) differs() bool {
-	const leastRequests = 10
-	fewer, more := min(n.loggedMisses, n.simulatedMisses), max(n.loggedMisses, n.simulatedMisses)
-	return more >= 2*fewer && more-fewer >= leastRequests && 100*(more-fewer) >= n.requests
+// countsFor returns the counts to which a request of a class belongs.
+func (c *sloComparison) countsFor(class string) *missCounts {
+	key := ""
+	if c.sla.OwnTargets() != nil {
+		key = metrics.ClassName(class)
+	}
+
+	if c.countsByClass[key] == nil {
+		c.countsByClass[key] = &missCounts{}
+	}
+	return c.countsByClass[key]
 }
 
-// add judges a request twice: by its measured times and by its simulated row. Both use only the bounds for which
-// the log has a time, so a log without TTFT leaves that bound out on both sides. A request that the end of the run
-// cut off is not judged. A row that is still open stands for a request that was not simulated.
-func (v *sloComparison) add(t Times, r *metrics.Row) {
-	if v.sla == nil || r.Status == metrics.Unfinished {
+// attainments returns the fraction of the requests that meet the SLO, in the log and in the simulation.
+func (m *missCounts) attainments() (logged, simulated float64) {
+	numSimulated := m.requests - m.unsimulated
+	logged = float64(m.requests-m.loggedMisses) / float64(m.requests)
+	simulated = float64(numSimulated-m.simulatedMisses) / float64(numSimulated)
+	return logged, simulated
+}
+
+// differs reports whether one side has at least twice the misses of the other, and the gap is at least 10 requests and
+// 1 % of all.
+func (m *missCounts) differs() bool {
+	const minGap = 10
+	fewer := min(m.loggedMisses, m.simulatedMisses)
+	more := max(m.loggedMisses, m.simulatedMisses)
+	gap := more - fewer
+	return more >= 2*fewer && gap >= minGap && 100*gap >= m.requests
+}
+
+// add counts one request, unless the end of the run cut it off. A row with the status Open
+// stands for a request that was not simulated.
+func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
+	if c.sla == nil || simulated.Status == metrics.Unfinished {
 		return
 	}
-	all := v.sla.For(r.Class)
-	failed := t == failedTimes
-	if r.RequestedTokens < 2 && all.ITLMs != nil { // it has no TPOT, and so meets that bound
-		t.TPOTMs = 0
+	fullSLO := c.sla.For(simulated.Class)
+	failed := logged == failedTimes
+
+	// A request for a single token has no TPOT, and so meets that limit.
+	if simulated.RequestedTokens < 2 && fullSLO.ITLMs != nil {
+		logged.TPOTMs = 0
 	}
-	missed := failed
-	judge := func(bound *float64, ms float64) *float64 {
-		if bound == nil || math.IsNaN(ms) {
-			return nil
-		}
-		missed = missed || ms > *bound
-		return bound
-	}
-	judged := metrics.SLA{TTFTMs: judge(all.TTFTMs, t.TTFTMs), ITLMs: judge(all.ITLMs, t.TPOTMs), E2EMs: judge(all.E2EMs, t.E2EMs)}
-	if judged == (metrics.SLA{}) && judged != all {
+
+	// Hold both sides only to the limits that the log can check.
+	slo := checkableLimits(fullSLO, logged)
+	hasLimits := slo != metrics.SLA{}
+	partlyTimed := slo != fullSLO
+	if partlyTimed && !hasLimits {
 		return
 	}
-	n := v.countsFor(r.Class)
-	n.requests++
-	if judged != all {
-		n.partlyTimed++
-	}
-	if missed {
-		n.loggedMisses++
+
+	counts := c.countsFor(simulated.Class)
+	counts.requests++
+	if partlyTimed {
+		counts.partlyTimed++
 	}
 	if failed {
-		n.failed++
+		counts.failed++
 	}
-	if r.Status == metrics.Open {
-		n.unsimulated++
-		return
+	if failed || exceedsLimits(slo, logged) {
+		counts.loggedMisses++
 	}
-	served := r.Status == metrics.Completed && r.Reason != metrics.ContextClipped
-	if !served || judged != (metrics.SLA{}) && !judged.Good(r) {
-		n.simulatedMisses++
+
+	served := simulated.Status == metrics.Completed && simulated.Reason != metrics.ContextClipped
+	switch {
+	case simulated.Status == metrics.Open:
+		counts.unsimulated++
+	case !served, hasLimits && !slo.Good(simulated):
+		counts.simulatedMisses++
 	}
 }
 
-// addToSummary adds both attainments to a summary that has the log's medians. If the same fleet has probably served
-// both sides, it adds a finding where they contradict each other. If classes have their own targets, the
-// attainments are those of the lowest class, or of the lowest one in which the sides contradict each other.
-func (v *sloComparison) addToSummary(s *metrics.Summary, sameFleet bool) {
-	boundsRequests := v.sla != nil && (v.sla.For("") != metrics.SLA{} || v.sla.OwnTargets() != nil)
-	maps.DeleteFunc(v.countsByClass, func(_ string, n *missCounts) bool { return n.failed == n.requests }) // the log can judge no other
-	if len(v.countsByClass) == 0 || !boundsRequests {
+// checkableLimits returns the limits of slo for which a latency was logged. SLA.ITLMs is the limit on TPOT.
+func checkableLimits(slo metrics.SLA, logged Times) (checkable metrics.SLA) {
+	if !math.IsNaN(logged.TTFTMs) {
+		checkable.TTFTMs = slo.TTFTMs
+	}
+	if !math.IsNaN(logged.TPOTMs) {
+		checkable.ITLMs = slo.ITLMs
+	}
+	if !math.IsNaN(logged.E2EMs) {
+		checkable.E2EMs = slo.E2EMs
+	}
+	return checkable
+}
+
+func exceedsLimits(slo metrics.SLA, logged Times) bool {
+	exceeds := func(ms float64, limit *float64) bool { return limit != nil && ms > *limit }
+	return exceeds(logged.TTFTMs, slo.TTFTMs) ||
+		exceeds(logged.TPOTMs, slo.ITLMs) ||
+		exceeds(logged.E2EMs, slo.E2EMs)
+}
+
+// addToSummary sets the attainments in summary.Logged, which must exist. sameFleet says that the simulated fleet probably
+// wrote the log; only then is a difference a contradiction, which gets a finding.
+func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
+	// A class of which only failures were counted has no latencies to compare.
+	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.failed == m.requests })
+	limitsRequests := c.sla != nil && (c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
+	if len(c.countsByClass) == 0 || !limitsRequests {
 		return
 	}
-	classes := slices.Sorted(maps.Keys(v.countsByClass))
-	agrees := func(class string) bool { return !sameFleet || !v.countsByClass[class].differs() }
-	if differing := slices.DeleteFunc(slices.Clone(classes), agrees); len(differing) > 0 {
-		classes = differing
+
+	class := c.classToReport(sameFleet)
+	counts := c.countsByClass[class]
+	pair := &metrics.AttainmentPair{
+		Class:    class,
+		Requests: counts.requests,
+		Partial:  2*counts.partlyTimed > counts.requests,
+		Differs:  sameFleet && counts.differs(),
 	}
-	lower := func(n *missCounts) float64 { return math.Min(n.attainments()) }
-	class := slices.MinFunc(classes, func(a, b string) int { return cmp.Compare(lower(v.countsByClass[a]), lower(v.countsByClass[b])) })
-	n := v.countsByClass[class]
-	pair := &metrics.AttainmentPair{Class: class, Requests: n.requests, Partial: 2*n.partlyTimed > n.requests, Differs: !agrees(class)}
-	pair.Measured, pair.Simulated = n.attainments()
-	s.Logged.Attainment = pair
+	pair.Measured, pair.Simulated = counts.attainments()
+	summary.Logged.Attainment = pair
 	if !pair.Differs {
 		return
 	}
-	meaning := "those misses have a cause that the simulation lacks, and another fleet may have them too. Look for it before you change the fleet"
-	if n.simulatedMisses > n.loggedMisses {
-		meaning = "the simulation is too pessimistic, and may ask for too large a fleet. Check the fleet's configuration, and correct the times with reprise fit"
+
+	meaning := "those misses have a cause that the simulation lacks, and another fleet may have them too. " +
+		"Look for it before you change the fleet"
+	if counts.simulatedMisses > counts.loggedMisses {
+		meaning = "the simulation is too pessimistic, and may ask for too large a fleet. " +
+			"Check the fleet's configuration, and correct the times with reprise fit"
 	}
-	s.Findings.Add("log_differs", "SLO attainment is %s by the log's own times, but %s in the simulation of the same requests. If this fleet wrote the log, %s.",
+	summary.Findings.Add("log_differs",
+		"SLO attainment is %s by the log's own times, but %s in the simulation of the same requests. If this fleet wrote the log, %s.",
 		human.Attainment(pair.Measured)+human.InClass(class), human.Attainment(pair.Simulated), meaning)
+}
+
+// classToReport returns the class with the lowest attainment on either side. Classes with a contradiction go first.
+func (c *sloComparison) classToReport(sameFleet bool) string {
+	classes := slices.Sorted(maps.Keys(c.countsByClass))
+	differing := lists.Filter(classes, func(class string) bool { return c.countsByClass[class].differs() })
+	if sameFleet && len(differing) > 0 {
+		classes = differing
+	}
+
+	attainment := func(class string) float64 { return math.Min(c.countsByClass[class].attainments()) }
+	return slices.MinFunc(classes, func(a, b string) int { return cmp.Compare(attainment(a), attainment(b)) })
 }

@@ -3,7 +3,6 @@ package traffic
 import (
 	"encoding/json"
 	"fmt"
-	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -240,16 +239,23 @@ func serving(all model.Matrix) http.HandlerFunc {
 	}
 }
 
-const never = math.MaxInt
+// fakePrometheus answers queries on [threeHours], but lists no names.
+type fakePrometheus struct {
+	requestsPerMinute int
 
-// standIn answers queries on [threeHours], but lists no names. From an hour on, it leaves the answer to fail.
-func standIn(t *testing.T, perMinute, failsFrom int, fail http.HandlerFunc) (address string, s Selection) {
-	answer := serving(threeHours(perMinute))
+	// override, if set, answers in its place for query times from overrideFromHour on. A request without a time has hour 0.
+	override         http.HandlerFunc
+	overrideFromHour int
+}
+
+// start serves until the test ends. It returns an address that holds secrets, and the selection of all three hours.
+func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
+	answer := serving(threeHours(p.requestsPerMinute))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		expect.Equal(t, "credentials", r.Header.Get("Authorization"), "Bearer SECRET-token")
 		switch endS, _ := strconv.Atoi(r.FormValue("time")); {
-		case endS/3600 >= failsFrom:
-			fail(w, r)
+		case p.override != nil && endS/3600 >= p.overrideFromHour:
+			p.override(w, r)
 		case r.URL.Path == "/api/v1/query":
 			answer(w, r)
 		default:
@@ -263,7 +269,7 @@ func standIn(t *testing.T, perMinute, failsFrom int, fail http.HandlerFunc) (add
 }
 
 func TestAPrometheusAndItsSavedAnswerAgree(t *testing.T) {
-	address, s := standIn(t, 2, never, http.NotFound)
+	address, s := fakePrometheus{requestsPerMinute: 2}.start(t)
 	fetched, err := Fetch(address, s, 0)
 	expect.NoError(t, err)
 	read, err := readTexts(t, "", "", answerOf(threeHours(2)))
@@ -288,11 +294,12 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 		{status: 200, body: `{"status":"success","warnings":["a store is down"],"data":{"resultType":"matrix","result":[]}}`, want: "a store is down"},
 		{status: 200, body: `{"status":"success","data":{"resultType":"matrix","result":[`, want: "bad_response"},
 	} {
-		address, s := standIn(t, 2, 2, func(w http.ResponseWriter, _ *http.Request) {
+		fail := func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
-		})
+		}
+		address, s := fakePrometheus{requestsPerMinute: 2, override: fail, overrideFromHour: 2}.start(t)
 		_, err := Fetch(address, s, 0)
 		expect.Says(t, c.status, err, "the hour up to 1970-01-01T02:00:00Z*"+c.want)
 		if strings.Contains(fmt.Sprint(err), "SECRET") {
@@ -302,13 +309,14 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 }
 
 func TestASilentPrometheusTimesOut(t *testing.T) {
-	address, s := standIn(t, 2, 0, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	address, s := fakePrometheus{requestsPerMinute: 2, override: hang}.start(t)
 	_, err := fetch(address, s, 20*time.Millisecond)
 	expect.Says(t, "error", err, "timed out")
 }
 
 func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
-	address, s := standIn(t, 100_000, 2, http.NotFound)
+	address, s := fakePrometheus{requestsPerMinute: 100_000, override: http.NotFound, overrideFromHour: 2}.start(t)
 	_, err := Fetch(address, s, 0)
 	expect.Says(t, "error", err, "more than the 5,000,000 requests")
 }
@@ -329,7 +337,8 @@ func FuzzRead(f *testing.F) {
 }
 
 func TestAConfinedProcessAsksNoPrometheus(t *testing.T) {
-	address, s := standIn(t, 2, 0, func(http.ResponseWriter, *http.Request) { t.Error("it was asked") })
+	failTest := func(http.ResponseWriter, *http.Request) { t.Error("it was asked") }
+	address, s := fakePrometheus{requestsPerMinute: 2, override: failTest}.start(t)
 	name, value, _ := strings.Cut(input.Confine("."), "=")
 	t.Setenv(name, value)
 	if _, err := Fetch(address, s, 0); err == nil || strings.Contains(err.Error(), "SECRET") {

@@ -11,29 +11,50 @@ import (
 )
 
 func TestAPeriodLastsFromASecondTo90Days(t *testing.T) {
-	for period, want := range map[string]string{"1s": "", "90d": "", "999ms": "period", "90d1s": "period", "soon": "period"} {
-		_, err := Select("", period)
-		expect.Says(t, period, err, want)
+	for _, c := range []struct{ period, wantError string }{
+		{period: "1s"},
+		{period: "90d"},
+		{period: "999ms", wantError: "period"},
+		{period: "90d1s", wantError: "period"},
+		{period: "soon", wantError: "period"},
+	} {
+		_, err := Select("", c.period)
+		expect.Says(t, c.period, err, c.wantError)
 	}
 }
 
 func TestAQueryNamesItsMetricsAndMatchers(t *testing.T) {
-	s, err := Select(`job=a,pod!~'b.*'`, "")
+	selection, err := Select(`job=a,pod!~'b.*'`, "")
 	expect.NoError(t, err)
-	expect.Equal(t, "a server", s.selector("vllm:num_requests_waiting"), `{__name__="vllm:num_requests_waiting",job="a",pod!~"b.*"}`)
-	expect.Equal(t, "a gateway", s.selector(pickerQueue), `{__name__="llm_d_epp_flow_control_queue_size",pod!~"b.*"}`)
+
+	expect.Equal(t, "a server", selection.selector("vllm:num_requests_waiting"),
+		`{__name__="vllm:num_requests_waiting",job="a",pod!~"b.*"}`)
+
+	// Only the matchers that exclude apply to a gateway's queue.
+	expect.Equal(t, "a gateway", selection.selector(pickerQueue),
+		`{__name__="llm_d_epp_flow_control_queue_size",pod!~"b.*"}`)
+
 	expect.Equal(t, "all names", len(namesOf()), len(roles))
 }
 
 func TestAtMostEightValuesOfALabelAreListed(t *testing.T) {
-	v := labelValues{"job": {"a"}, "p": strings.Split("0123456789", "")}
-	expect.Equal(t, "list", v.list(2), `p="0", p="1", p="2", p="3", p="4", p="5", p="6", p="7", 2 more`)
+	const minValues = 2 // leaves out job
+	labels := labelValues{"job": {"a"}, "p": strings.Split("0123456789", "")}
+	expect.Equal(t, "list", labels.list(minValues), `p="0", p="1", p="2", p="3", p="4", p="5", p="6", p="7", 2 more`)
 }
 
 func TestThePublicPartOfAnAddressHasNoSecret(t *testing.T) {
 	for path, want := range map[string]string{
-		"HTTPS://u:p@host:1/a?k=v": "https://host:1/a", "http://u:1/p@host": "the URL", "http:///a": "the URL", "http://u:p/q@host": "the URL",
-		"http": "http", "s3://a?b": "s3://a?b",
+		"HTTPS://u:p@host:1/a?k=v": "https://host:1/a",
+
+		// Nothing of an invalid URL is shown.
+		"http://u:1/p@host": "the URL",
+		"http:///a":         "the URL",
+		"http://u:p/q@host": "the URL",
+
+		// What is no HTTP URL stays as it is.
+		"http":     "http",
+		"s3://a?b": "s3://a?b",
 	} {
 		expect.Equal(t, path, Public(path), want)
 	}
@@ -41,28 +62,46 @@ func TestThePublicPartOfAnAddressHasNoSecret(t *testing.T) {
 
 func TestRebuiltTrafficTakesNoSelection(t *testing.T) {
 	const file = `{"schema":"reprise.rebuilt","version":1,"rows":1,"servers":1,"step_ms":1,"waits_ms":[0]}` + "\n[0,1,1,0]\n"
-	for _, c := range []struct{ match, period, want string }{{}, {match: "a=b", want: "match*already"}, {period: "1h", want: "period*already"}} {
+
+	for _, c := range []struct{ match, period, wantError string }{
+		{}, // no selection
+		{match: "a=b", wantError: "match*already"},
+		{period: "1h", wantError: "period*already"},
+	} {
 		_, err := readTexts(t, c.match, c.period, file)
-		expect.Says(t, c, err, c.want)
+		expect.Says(t, c, err, c.wantError)
 	}
 }
 
 func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
-	var heard [][2]int
-	Progress.Store(new(func(done, hours int) { heard = append(heard, [2]int{done, hours}) }))
+	type progressReport struct{ doneHours, totalHours int }
+	var reports []progressReport
+	Progress.Store(new(func(done, hours int) {
+		reports = append(reports, progressReport{done, hours})
+	}))
 	defer Progress.Store(nil)
-	address, s := standIn(t, 2, never, http.NotFound)
-	s.length = 61 * time.Minute
-	_, err := Fetch(address, s, 0)
+
+	// Fetch reads both hours twice: first the counts of requests, which report 0 hours done, and then all metrics.
+	address, selection := fakePrometheus{requestsPerMinute: 2}.start(t)
+	selection.length = 61 * time.Minute
+	_, err := Fetch(address, selection, 0)
 	expect.NoError(t, err)
-	expect.Equal(t, "61 minutes", heard, [][2]int{{0, 2}, {0, 2}, {1, 2}, {2, 2}})
+	expect.Equal(t, "61 minutes", reports, []progressReport{{0, 2}, {0, 2}, {1, 2}, {2, 2}})
+
+	// The default period is the last day. It has no samples, so Fetch stops after the counts.
 	_, err = Fetch(address, Selection{}, 0)
 	expect.Says(t, "the last day", err, "no series")
-	expect.Equal(t, "the last day", heard[len(heard)-1], [2]int{0, 24})
+	expect.Equal(t, "the last day", reports[len(reports)-1], progressReport{doneHours: 0, totalHours: 24})
 }
 
 func TestAServersOwnPageIsRefusedWithItsMeans(t *testing.T) {
-	address, s := standIn(t, 2, 0, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, strings.ReplaceAll(vllm("", 3), ",", "")) })
-	_, err := Fetch(strings.Replace(address, "?", "/metrics?", 1), s, 0)
+	// Without the commas before their empty labels, the series are in the format of a /metrics page.
+	const finishedRequests = 3
+	page := strings.ReplaceAll(vllm("", finishedRequests), ",", "")
+	servePage := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }
+	address, selection := fakePrometheus{requestsPerMinute: 2, override: servePage}.start(t)
+
+	pageAddress := strings.Replace(address, "?", "/metrics?", 1)
+	_, err := Fetch(pageAddress, selection, 0)
 	expect.Says(t, "error", err, "no rate*--input 100 --output 10")
 }

@@ -40,11 +40,11 @@ func (p *Probe) knowsLimit() bool {
 }
 
 // plannedBurst returns the largest burst that is still to be sent. It has no clients if there is none.
-func (p *Probe) plannedBurst(now serverinfo.Activity) Load {
+func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 	l := Load{Name: "burst", Input: 8, Output: min(128, longestRequest(p.plan, p.Server.Context)/2)}
 	room := int(cacheShare*float64(cacheTokens(p.plan))) / (l.Input + l.Output)
 	size := min(largestBurst, cmp.Or(p.peak, largestBurst), room*ranksOf(p.plan))
-	canBeRead := now.ByStep && p.metricsCoverAllRanks && len(p.plan.Pools) == 1
+	canBeRead := activity.ByStep && p.metricsCoverAllRanks && len(p.plan.Pools) == 1
 	if canBeRead && !p.knowsLimit() && size > p.index.Batch.Tried {
 		l.Clients = size
 	}
@@ -52,15 +52,15 @@ func (p *Probe) plannedBurst(now serverinfo.Activity) Load {
 }
 
 // findLimit sends growing bursts, until one shows the limit, meets other traffic or is refused in part.
-func (p *Probe) findLimit(ctx context.Context, server *statusClient, largest Load, o Options) (batch, error) {
+func (p *Probe) findLimit(ctx context.Context, status *statusClient, largest Load, o Options) (batch, error) {
 	found := batch{Tried: largest.Clients}
 	l := largest
 	for size := firstBurst; !found.IsLimit && l.Requests < largest.Clients; size *= burstGrowth {
 		l.Clients = min(size, largest.Clients)
 		l.Requests = l.Clients
 		l.Name = fmt.Sprint("burst of ", l.Clients)
-		stop := server.watch(ctx)
-		r, err := p.replay(ctx, server, l, "", o)
+		stop := status.watch(ctx)
+		r, err := p.replay(ctx, status, l, "", o)
 		running, isLimit := levelOf(stop())
 		isRefused := errors.Is(err, errFailed)
 		if err != nil && !isRefused {

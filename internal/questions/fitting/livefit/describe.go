@@ -21,84 +21,124 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// mergeServerSettings completes a description with what the server reports, and refuses one with another engine, TP or model.
-func (p *Probe) mergeServerSettings(given *config.Base) (err error) {
-	report := &serverinfo.Report{Name: "The server", Server: p.Server.Settings}
-	if report.Parallel.Tensor == 0 { // its metrics do not tell replicas from ranks
-		report.Parallel.Data = 0
-	}
-	if p.Server.Simulated { // it speaks vLLM's protocol for any engine
-		report.Version = ""
-		if given.Written().Engine.Backend != report.Engine {
-			report.Engine = ""
-		}
-	}
-	like := config.Like(&report.Server)
-	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
+// mergeServerSettings fills the gaps in the user's configuration with the settings that the server reports, and sets
+// p.mergedConfig and p.plan.
+func (p *Probe) mergeServerSettings(userConfig *config.Base) (err error) {
+	report := p.serverReport(userConfig)
+	reportedKeys := config.Like(&report.Server)
+
+	// The user or the server must name the GPU and the model.
+	userValues := userConfig.Written() // with nothing derived
+	userLatency := userValues.Latency
+	if userLatency.GPU == "" && reportedKeys[tunable.GPU] == "" {
 		return usererr.New("no GPU was given, and the server does not report it").
 			Remedy("Add the server's GPU, such as --gpu %s.", example.GPU)
-	} else if cmp.Or(l.ModelName, like[tunable.Model]) == "" {
+	}
+	if userLatency.ModelName == "" && reportedKeys[tunable.Model] == "" {
 		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
 		return usererr.New("the server's model %q is not in the catalogue", checkpoint).Remedy(fitting.AddModel)
 	}
-	share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization)
-	reportsOtherShare := cmp.Or(like[tunable.MemoryShare], share) != share
-	if given.Mentions(tunable.MemoryShare) && reportsOtherShare {
-		p.findings.Add("no_effect", "The server reports a GPU memory utilization of %s, which replaces the configured %s.", like[tunable.MemoryShare], share)
-		given = given.Without(tunable.MemoryShare) // the reported cache belongs to the reported share
+
+	// The server's gpu_memory_utilization wins, because the reported size of the KV cache results from it.
+	userUtilization := fmt.Sprint(userValues.Engine.GPUMemoryUtilization)
+	serverUtilization := reportedKeys[tunable.MemoryShare]
+	utilizationIsSet := userConfig.Mentions(tunable.MemoryShare)
+	if utilizationIsSet && serverUtilization != "" && serverUtilization != userUtilization {
+		p.findings.Add("no_effect",
+			"The server reports a GPU memory utilization of %s, which replaces the configured %s.",
+			serverUtilization, userUtilization)
+		userConfig = userConfig.Without(tunable.MemoryShare)
 	}
-	p.mergedConfig, err = fitting.MergeServerReport(given, report)
+
+	p.mergedConfig, err = fitting.MergeServerReport(userConfig, report)
 	if err != nil {
 		return err
 	}
-	if given.Fixes(tunable.Blocks) {
-		p.preferReportedCache(given, report)
+
+	userChoseBlocks := userConfig.Fixes(tunable.Blocks) // false if it only comes from a server's command line
+	if userChoseBlocks {
+		p.preferReportedCache(userConfig, report)
 	}
-	if !given.Mentions(tunable.Instances) { // the user must say that several are meant
+
+	// Only the user can say that several instances are to be measured.
+	if !userConfig.Mentions(tunable.Instances) {
 		p.mergedConfig = p.mergedConfig.Without(tunable.Instances)
 	}
+
 	p.plan, err = planOf(p.mergedConfig)
 	if err != nil {
 		return err
 	}
-	point, _ := p.mergedConfig.Resolve() // it has a plan
-	differences, err := point.Differences(report)
+	return p.checkAgainst(report)
+}
+
+// serverReport returns the server's settings, without those that cannot be trusted.
+func (p *Probe) serverReport(userConfig *config.Base) *serverinfo.Report {
+	report := &serverinfo.Report{Name: "The server", Server: p.Server.Settings}
+
+	// Without a TP size, the DP size comes from metrics, which do not tell replicas from ranks.
+	if report.Parallel.Tensor == 0 {
+		report.Parallel.Data = 0
+	}
+
+	// "reprise serve" speaks vLLM's protocol, whichever engine it simulates.
+	if p.Server.Simulated {
+		report.Version = ""
+		if userConfig.Written().Engine.Backend != report.Engine {
+			report.Engine = ""
+		}
+	}
+	return report
+}
+
+// checkAgainst compares the merged configuration with the server's report. Another engine, TP size or model is an error,
+// and any other difference gets a finding.
+func (p *Probe) checkAgainst(report *serverinfo.Report) error {
+	resolved, _ := p.mergedConfig.Resolve() // planOf has resolved it without an error
+	differences, err := resolved.Differences(report)
 	for _, d := range differences {
-		if slices.Contains([]string{tunable.Engine, tunable.TensorParallel, tunable.Model}, d.Key) {
+		switch d.Key {
+		case tunable.Engine, tunable.TensorParallel, tunable.Model:
 			return usererr.New("%s is %s, but the server reports %s", d.Name(), d.Described, d.Reported).
 				Remedy("Change it to %s, or check that --target names the right server.", d.Reported)
 		}
 	}
+
 	fitting.WarnOfDifferences(report.Name, differences, &p.findings)
 	return cmp.Or(err, p.checkFleet(p.plan), p.checkCache())
 }
 
-// preferReportedCache drops the described size of the KV cache if the reported one can take its place. As a key of the
-// correction, a size would hold for every GPU and layout.
-func (p *Probe) preferReportedCache(given *config.Base, report *serverinfo.Report) {
-	base, err := fitting.MergeServerReport(given.Without(tunable.Blocks), report)
+// preferReportedCache drops the user's num_gpu_blocks if the server's report can size the KV cache. Otherwise the
+// correction would store that key, and later runs would apply it to every GPU and layout.
+func (p *Probe) preferReportedCache(userConfig *config.Base, report *serverinfo.Report) {
+	merged, err := fitting.MergeServerReport(userConfig.Without(tunable.Blocks), report)
 	if err != nil {
 		return
 	}
-	if plan, err := planOf(base); err == nil && plan.Pools[0].CacheOrigin() != "" {
-		p.mergedConfig = base
+
+	plan, err := planOf(merged)
+	sizedByServer := err == nil && plan.Pools[0].CacheOrigin() != ""
+	if sizedByServer {
+		p.mergedConfig = merged
 		p.findings.Add("no_effect", "The server reports its KV cache, which replaces the configured %s.", tunable.Blocks)
 	}
 }
 
+// planOf resolves a configuration and builds its latency models. It refuses a kind of model that cannot be corrected.
 func planOf(base *config.Base) (*run.Plan, error) {
-	point, err := base.Resolve()
+	resolved, err := base.Resolve()
 	if err != nil {
 		return nil, err
 	}
-	plan := point.Plan()
+
+	plan := resolved.Plan()
 	if plan.Pools[0].Sharded == nil {
 		return nil, fitting.RefuseLatencyModel(plan.Pools[0].Latency.Model)
 	}
-	return plan, point.Explain(plan.BuildModels())
+	return plan, resolved.Explain(plan.BuildModels())
 }
 
-// checkFleet refuses speculative decoding, and replicas that the description lacks.
+// checkFleet refuses speculative decoding, and replicas that the configuration lacks. It sets p.metricsCoverAllRanks.
 func (p *Probe) checkFleet(plan *run.Plan) error {
 	var instances, ranks int
 	speculates := p.Server.Speculates
@@ -107,8 +147,12 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 		ranks += pool.Instances * pool.Engine.DPSize
 		speculates = speculates || pool.Engine.Speculative != nil
 	}
+
+	// The server's count may be one of replicas or of data-parallel ranks.
 	reported := max(p.Server.Workers, p.Server.Settings.Parallel.Data)
-	p.metricsCoverAllRanks = reported == ranks && p.Server.Workers <= 1 || ranks == 1
+	oneServerHasAllRanks := reported == ranks && p.Server.Workers <= 1
+	p.metricsCoverAllRanks = oneServerHasAllRanks || ranks == 1
+
 	switch {
 	case speculates:
 		return usererr.New("--target cannot measure a server that uses speculative decoding").
@@ -127,53 +171,79 @@ func cacheTokens(plan *run.Plan) int {
 	return cmp.Or(e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize), e.NumGPUBlocks*e.BlockSize)
 }
 
-// among returns a test for being one of the findings.
-func among(found metrics.Findings) func(metrics.Finding) bool {
+// matchesAnyFinding returns a predicate that reports whether a finding has the text of one of findings.
+func matchesAnyFinding(findings metrics.Findings) func(metrics.Finding) bool {
 	return func(f metrics.Finding) bool {
-		return slices.ContainsFunc(found, func(other metrics.Finding) bool { return other.Text == f.Text })
+		return slices.ContainsFunc(findings, func(other metrics.Finding) bool { return other.Text == f.Text })
 	}
 }
 
-// number returns a setting that the server reports, or 0.
-func (s *Server) number(name string) float64 { return gjson.ParseBytes(s.Settings.Args[name]).Float() }
+// numericSetting returns a setting that the server reports, or 0.
+func (s *Server) numericSetting(name string) float64 {
+	return gjson.ParseBytes(s.Settings.Args[name]).Float()
+}
 
-// checkCache doubts a description whose KV cache is far from the server's. If the server's cannot correct the
-// estimate, it still sizes the cache of the fit, which would take a wrong size for a wrong speed.
-func (p *Probe) checkCache() (err error) {
-	described := p.plan
-	pool := &described.Pools[0]
-	blockSize := pool.Stated().BlockSize
-	blocks := p.Server.Settings.NumBlocks * p.Server.Settings.BlockSize / blockSize
-	if pool.Approximated() && pool.Engine.Backend == "vllm" { // its blocks are of another kind
-		blocks = int(p.Server.number("kv_cache_size_tokens")) / pool.Engine.BlockSize
+// checkCache warns if the size of the KV cache that the configuration implies is far from the server's.
+// If the report has not sized the cache of a single pool, it also gives the plan the server's blocks.
+func (p *Probe) checkCache() error {
+	pool := &p.plan.Pools[0]
+	blockSize := pool.Stated().BlockSize // on one GPU, whereas pool.Engine.BlockSize spans all DCP shards
+	serverBlocks := p.Server.Settings.NumBlocks * p.Server.Settings.BlockSize / blockSize
+	if pool.Approximated() && pool.Engine.Backend == "vllm" {
+		// This hybrid model's simulated blocks are not vLLM's, so convert from tokens.
+		serverBlocks = int(p.Server.numericSetting("kv_cache_size_tokens")) / pool.Engine.BlockSize
 	}
-	estimate := float64(cacheTokens(described))
-	use := "Runs of the measured deployment use the server's"
-	switch seen := pool.ObservedCache(); {
-	case pool.CacheOrigin() != "" && math.Abs(seen.CacheBytes-seen.EstimatedBytes) > deploy.UsualErrorBytes:
-		estimate *= seen.EstimatedBytes / seen.CacheBytes
-	case pool.CacheOrigin() == "" && blocks > 0 && blocks != pool.Engine.NumGPUBlocks && len(described.Pools) == 1:
-		use = "The fit uses the server's, and later runs do not"
-		set := []keys.Assignment{keys.Assign("the server", tunable.Blocks, fmt.Sprint(blocks)).As(keys.Searched)}
-		if !p.mergedConfig.Mentions(tunable.BlockSize) {
-			set = append(set, keys.Assign("the server", tunable.BlockSize, fmt.Sprint(blockSize)).As(keys.Searched))
-		}
-		p.mergedConfig, _ = p.mergedConfig.With(set...) // planOf reports a problem
-		p.plan, err = planOf(p.mergedConfig)
-		if err != nil {
+
+	sizedByServer := pool.CacheOrigin() != ""
+	blocksDiffer := serverBlocks > 0 && serverBlocks != pool.Engine.NumGPUBlocks
+	observed := pool.ObservedCache()
+	estimatedTokens := float64(cacheTokens(p.plan))
+	consequence := "Runs of the measured deployment use the server's"
+
+	switch {
+	case sizedByServer && math.Abs(observed.CacheBytes-observed.EstimatedBytes) > deploy.UsualErrorBytes:
+		// The plan already has the server's size. Scale it back to the estimate.
+		estimatedTokens *= observed.EstimatedBytes / observed.CacheBytes
+	case !sizedByServer && blocksDiffer && len(p.plan.Pools) == 1:
+		// The fit needs the real size, or it would mistake a wrong size for a wrong speed.
+		consequence = "The fit uses the server's, and later runs do not"
+		if err := p.overrideBlocks(serverBlocks, blockSize); err != nil {
 			return err
 		}
-		p.blockOverrideFindings = slices.DeleteFunc(slices.Clone(p.plan.Findings), among(described.Findings))
 	}
-	p.compareCaches(int(estimate), cacheTokens(p.plan), use)
+
+	p.compareCaches(int(estimatedTokens), cacheTokens(p.plan), consequence)
 	return nil
 }
 
-// compareCaches adds a finding if the tokens of two caches are far apart.
-func (p *Probe) compareCaches(described, reported int, use string) {
-	const apart = 1.15
-	if float64(max(described, reported)) > apart*float64(min(described, reported)) {
-		p.findings.Add("description_in_doubt", "The server's KV cache holds %s tokens, but the configuration gives %s. %s: "+
-			"check the GPU, --tp, the number formats and the flags that size the cache.", human.Count(float64(reported)), human.Count(float64(described)), use)
+// overrideBlocks plans again with the server's KV blocks, and notes the findings that only this override causes.
+func (p *Probe) overrideBlocks(numBlocks, blockSize int) (err error) {
+	override := func(key string, value int) keys.Assignment {
+		return keys.Assign("the server", key, fmt.Sprint(value)).As(keys.Searched)
+	}
+	overrides := []keys.Assignment{override(tunable.Blocks, numBlocks)}
+	if !p.mergedConfig.Mentions(tunable.BlockSize) {
+		overrides = append(overrides, override(tunable.BlockSize, blockSize))
+	}
+
+	oldFindings := p.plan.Findings
+	p.mergedConfig, _ = p.mergedConfig.With(overrides...) // planOf reports any error
+	p.plan, err = planOf(p.mergedConfig)
+	if err != nil {
+		return err
+	}
+
+	p.blockOverrideFindings = slices.DeleteFunc(slices.Clone(p.plan.Findings), matchesAnyFinding(oldFindings))
+	return nil
+}
+
+// compareCaches adds a finding if two sizes of the KV cache, in tokens, are far apart.
+func (p *Probe) compareCaches(estimated, reported int, consequence string) {
+	const maxRatio = 1.15
+	if float64(max(estimated, reported)) > maxRatio*float64(min(estimated, reported)) {
+		p.findings.Add("description_in_doubt",
+			"The server's KV cache holds %s tokens, but the configuration gives %s. %s: "+
+				"check the GPU, --tp, the number formats and the flags that size the cache.",
+			human.Count(float64(reported)), human.Count(float64(estimated)), consequence)
 	}
 }

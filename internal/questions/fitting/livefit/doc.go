@@ -1,10 +1,11 @@
-// Package livefit measures a running server with a few short loads, and fits a correction to them.
+// Package livefit measures a running server with a few short loads, and prepares the fit of a correction to them.
 //
-//	Ask ─▶ New ─▶ Measure ─▶ Fit
+//	Ask ─▶ New ─▶ Measure ─▶ Prepare ─▶ Solve
 //
-// [Ask] reads what the server says of itself, and generates nothing. [New] completes the user's description with
+// [Ask] reads what the server says of itself, and generates nothing. [New] completes the user's configuration with
 // that, and plans the loads. [Probe.Measure] replays them and keeps each in a folder, from which a later command
-// goes on. [Probe.Fit] fits all but the last, which checks the fit.
+// goes on. [Probe.Prepare] reads those runs, and [fitting.Correction.Solve] fits all but the last,
+// which checks the fit.
 //
 //	hazard           rule
 //	production       no load starts while the server is busy; if it does not tell, the user must say what is there (watch.go)

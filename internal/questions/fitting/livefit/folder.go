@@ -73,8 +73,8 @@ func (x *index) write(dir string) error {
 
 // isCurrent reports whether the server has done nothing since the last run. Any other count of tokens may be that of
 // a server that was restarted with other settings.
-func (x *index) isCurrent(now serverinfo.Activity) bool {
-	return now.Outputs > 0 && now.Outputs == x.Outputs && now.Started == x.Started
+func (x *index) isCurrent(activity serverinfo.Activity) bool {
+	return activity.Outputs > 0 && activity.Outputs == x.Outputs && activity.Started == x.Started
 }
 
 // describes reports whether the runs are of a server that says the same of itself.

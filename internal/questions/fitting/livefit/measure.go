@@ -29,14 +29,16 @@ type Probe struct {
 	Server *Server // with what was measured of its settings
 	Loads  []Load  // the last one is not fitted
 
-	dir                   string
-	index                 index
-	reported              *Server
-	userConfig            *config.Base // the user's description
-	peak                  int          // see [New]
-	mergedConfig          *config.Base // the completed description
-	plan                  *run.Plan
-	metricsCoverAllRanks  bool // the server's metrics are those of all described ranks
+	dir        string  // holds the runs
+	index      index   // of dir
+	reported   *Server // only what the server says of itself
+	userConfig *config.Base
+	peak       int // the clients of the heavy load: see [New]
+
+	// [Probe.resetFor] derives these anew.
+	mergedConfig          *config.Base // userConfig, completed with the settings of Server
+	plan                  *run.Plan    // of mergedConfig
+	metricsCoverAllRanks  bool         // the server's metrics are those of all configured ranks
 	findings              metrics.Findings
 	blockOverrideFindings metrics.Findings // those that plan has only because it states the server's blocks
 
@@ -54,38 +56,54 @@ func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err erro
 	return p, p.replan(batch{})
 }
 
-// complete describes the server anew, as if it had also reported what the bursts have found. A batch above the assumed
-// limit replaces that too.
-func (p *Probe) complete(found batch) error {
-	describe := func(s *Server) error {
-		*p = Probe{
-			Server: s, Loads: p.Loads, dir: p.dir, index: p.index,
-			reported: p.reported, userConfig: p.userConfig, peak: p.peak, predictedMs: p.predictedMs,
+// reconfigure derives the configuration anew, as if the server had also reported the batch limit that the bursts found.
+func (p *Probe) reconfigure(bursts batch) error {
+	// The served name may be an alias, so it counts only if nothing else names the model.
+	server := p.reported
+	namesModel := server.Settings.Args["model"] != nil || server.Settings.Args["model_path"] != nil
+	if !namesModel && !p.userConfig.Mentions(tunable.Model) {
+		server = server.with("model", server.Model)
+	}
+
+	// If the bursts reached no limit, the assumed one stands, unless more requests ran at once than it allows.
+	if !bursts.IsLimit {
+		if err := p.resetFor(server); err != nil {
+			return err
 		}
-		return p.mergeServerSettings(p.userConfig)
+		if bursts.Running <= p.plan.Pools[0].Engine.MaxNumSeqs {
+			return nil
+		}
 	}
-	s := p.reported
-	namesModel := s.Settings.Args["model"] != nil || s.Settings.Args["model_path"] != nil
-	if !namesModel && !p.userConfig.Mentions(tunable.Model) { // a served name may be an alias, so the user's comes first
-		s = s.with("model", s.Model)
-	}
-	if found.IsLimit {
-		return describe(s.with(limitArgument, found.Running))
-	}
-	if err := describe(s); err != nil || found.Running <= p.plan.Pools[0].Engine.MaxNumSeqs {
-		return err
-	}
-	return describe(s.with(limitArgument, found.Running))
+	return p.resetFor(server.with(limitArgument, bursts.Running))
 }
 
-// replan completes the description, and plans the loads for it.
-func (p *Probe) replan(found batch) (err error) {
-	if err := p.complete(found); err != nil {
+// resetFor discards the merged configuration with its plan and findings, and derives them for server.
+func (p *Probe) resetFor(server *Server) error {
+	*p = Probe{
+		Server:      server,
+		Loads:       p.Loads,
+		dir:         p.dir,
+		index:       p.index,
+		reported:    p.reported,
+		userConfig:  p.userConfig,
+		peak:        p.peak,
+		predictedMs: p.predictedMs,
+	}
+	return p.mergeServerSettings(p.userConfig)
+}
+
+// replan derives the configuration anew, and plans the loads for it.
+func (p *Probe) replan(bursts batch) (err error) {
+	if err := p.reconfigure(bursts); err != nil {
 		return err
 	}
+
 	p.Loads, err = planLoads(p.plan, p.Server.Context, p.peak)
-	if i := slices.IndexFunc(p.Loads, func(l Load) bool { return l.Name == heavy && l.Clients < p.peak }); i >= 0 {
-		p.findings.Add("no_effect", "--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.", p.peak, human.Plural(p.Loads[i].Clients, "client"))
+	missesPeak := func(load Load) bool { return load.Name == heavy && load.Clients < p.peak }
+	if i := slices.IndexFunc(p.Loads, missesPeak); i >= 0 {
+		p.findings.Add("no_effect",
+			"--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.",
+			p.peak, human.Plural(p.Loads[i].Clients, "client"))
 	}
 	return err
 }
@@ -101,11 +119,12 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 		return nil, usererr.New("the measurement in %s is unfinished, with %d of %d loads", dir, len(p.index.Runs), len(usualLoads)).
 			Remedy("Repeat the command with --target to measure the rest.")
 	}
+
 	p.reported = new(p.index.Server)
 	for _, r := range p.index.Runs {
 		p.Loads = append(p.Loads, r.Load)
 	}
-	return p, p.complete(p.index.Batch)
+	return p, p.reconfigure(p.index.Batch)
 }
 
 // Options say how to measure.
@@ -115,214 +134,289 @@ type Options struct {
 	Say       func(line string)
 }
 
-// Measure tells the plan, and replays the loads that the folder lacks. After an error it has the finished ones.
+// Measure prints the plan, and replays the loads that the folder lacks. After an error, the folder keeps the finished runs.
 func (p *Probe) Measure(ctx context.Context, o Options) error {
-	server := newPages(p.Server.URL, &o.Live)
-	defer server.client.Close()
+	status := newStatusClient(p.Server.URL, &o.Live)
+	defer status.client.Close()
 	o.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
-	now := server.activity(ctx)
-	if !p.index.isCurrent(now) || !p.index.describes(p.reported) {
+
+	// Saved runs count only if the server is unchanged, and has generated nothing since.
+	activity := status.activity(ctx)
+	if !p.index.isCurrent(activity) || !p.index.describes(p.reported) {
 		if p.index.Runs != nil {
 			o.Say("the runs in " + p.dir + " will be replaced: the server's counters do not show that it is unchanged")
 		}
-		p.index = index{Server: *p.reported, Outputs: now.Outputs, Started: now.Started}
+		p.index = index{Server: *p.reported, Outputs: activity.Outputs, Started: activity.Started}
 	}
-	missing, err := p.announce(ctx, o)
+
+	missing, err := p.updatePlan(ctx, o)
 	if err != nil {
 		return err
 	}
-	burst := p.plannedBurst(now)
+	burst := p.plannedBurst(activity)
 	if burst.Clients > 0 {
-		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s requests of %d + %d tokens find its batch limit", human.Count(float64(burst.Clients)), burst.Input, burst.Output))
+		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s requests of %d + %d tokens find its batch limit",
+			human.Count(float64(burst.Clients)), burst.Input, burst.Output))
 	} else if missing == nil {
 		return nil
 	}
-	isBusy := server.isBusy(ctx)
+
+	// Check the server before sending it any load.
+	isBusy := status.isBusy(ctx)
 	if isBusy && !o.WhileBusy {
 		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).Remedy(waitOrInsist)
-	} else if !now.Frontend {
-		err = p.checkInstances(now, o)
+	} else if !activity.Frontend { // a frontend names its workers only after a load, so replay checks it
+		err = p.checkInstances(activity, o)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return err
 	}
 	if isBusy {
-		burst.Clients = 0
+		burst.Clients = 0 // bursts need an idle server
 	}
+
 	if err := p.index.write(p.dir); err != nil {
 		return err
 	}
-	err = p.send(ctx, server, burst, missing, o)
-	if ctx.Err() != nil { // the interrupted load has moved the counter
+	err = p.sendLoads(ctx, status, burst, missing, o)
+
+	// An interrupted load has moved the server's counter. Save its value, so that the finished runs stay current.
+	if ctx.Err() != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 		defer cancel()
-		p.index.Outputs = max(p.index.Outputs, server.settled(ctx, isIdle).Outputs)
+		p.index.Outputs = max(p.index.Outputs, status.settled(ctx, isIdle).Outputs)
 	}
 	return errors.Join(err, p.index.write(p.dir))
 }
 
-// send replays the warm-up, any bursts, and the missing loads.
-func (p *Probe) send(ctx context.Context, server *statusClient, burst Load, missing []Load, o Options) error {
-	warmUp, err := p.replay(ctx, server, warmUpFor(p.Loads), "", o)
+// sendLoads replays the warm-up, any bursts, and the missing loads.
+func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load, missing []Load, o Options) error {
+	warmUp, err := p.replay(ctx, status, warmUpFor(p.Loads), "", o)
 	if err != nil {
 		return err
 	}
+
+	// The batch limit that the bursts find may change the loads.
 	if burst.Clients > 0 && warmUp.Disturbed == "" {
-		p.index.Batch, err = p.findLimit(ctx, server, burst, o)
-		if err == nil {
-			missing, err = p.announce(ctx, o)
+		p.index.Batch, err = p.findLimit(ctx, status, burst, o)
+		if err != nil {
+			return err
 		}
+		missing, err = p.updatePlan(ctx, o)
 		if err != nil {
 			return err
 		}
 	}
-	for _, l := range missing {
-		dir := filepath.Join(p.dir, l.Name)
-		if err := os.RemoveAll(dir); err != nil {
-			return err
-		}
-		r, err := p.replay(ctx, server, l, dir, o)
-		if err != nil {
-			return errors.Join(err, os.RemoveAll(dir))
-		}
-		p.index.Runs = append(p.index.Runs, r)
-		slices.SortFunc(p.index.Runs, func(a, b savedRun) int { return slices.Index(p.Loads, a.Load) - slices.Index(p.Loads, b.Load) })
-		if err := p.index.write(p.dir); err != nil {
+
+	for _, load := range missing {
+		if err := p.replayAndSave(ctx, status, load, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// announce plans the loads, drops the runs that no longer count, and returns the loads that are to be measured. It
-// tells the plan, or after the first time what has changed in it.
-func (p *Probe) announce(ctx context.Context, o Options) (missing []Load, err error) {
-	var told []Load
-	if p.predictedMs != nil {
-		told = p.Loads
+// replayAndSave replays a load into its own folder, and adds the run to the index, in the order of p.Loads.
+func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Load, o Options) error {
+	dir := filepath.Join(p.dir, load.Name)
+	if err := os.RemoveAll(dir); err != nil {
+		return err
 	}
+	saved, err := p.replay(ctx, status, load, dir, o)
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+
+	p.index.Runs = append(p.index.Runs, saved)
+	slices.SortFunc(p.index.Runs, func(a, b savedRun) int {
+		return slices.Index(p.Loads, a.Load) - slices.Index(p.Loads, b.Load)
+	})
+	return p.index.write(p.dir)
+}
+
+// updatePlan plans the loads, drops the runs that no longer count, and returns the loads that are to be measured.
+// It prints each load that was not in the plan of its previous call.
+func (p *Probe) updatePlan(ctx context.Context, o Options) (missing []Load, err error) {
+	var printedLoads []Load
+	if p.predictedMs != nil { // nil until the first call
+		printedLoads = p.Loads
+	}
+
 	if err := p.replan(p.index.Batch); err != nil {
 		return nil, err
 	}
-	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r savedRun) bool {
-		_, err := rundir.Open(filepath.Join(p.dir, r.Name))
-		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.accepts(r.Disturbed, o)
-	})
-	const withRamp = 1.15
+	p.dropUnusableRuns(o)
+
+	const rampFactor = 1.15 // allows for the gradual start of the clients
 	p.predictedMs = map[Load]float64{}
-	for _, l := range p.Loads {
+	for _, load := range p.Loads {
 		state := "kept in " + p.dir
-		if !slices.ContainsFunc(p.index.Runs, func(r savedRun) bool { return r.Load == l }) {
-			ms, err := p.predictMs(ctx, l)
+		if !p.hasRun(load) {
+			ms, err := p.predictMs(ctx, load)
 			if err != nil {
 				return nil, err
 			}
-			p.predictedMs[l] = ms
-			missing, state = append(missing, l), fmt.Sprintf("about %.0f s", max(1, withRamp*ms/1000))
+			p.predictedMs[load] = ms
+			missing = append(missing, load)
+			state = fmt.Sprintf("about %.0f s", max(1, rampFactor*ms/1000))
 		}
-		if slices.Contains(told, l) {
-			continue
+
+		if !slices.Contains(printedLoads, load) {
+			o.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s",
+				load.Name, human.Plural(load.Requests, "request"), load.Input, load.Output, load.Clients, state))
 		}
-		o.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s", l.Name, human.Plural(l.Requests, "request"), l.Input, l.Output, l.Clients, state))
 	}
 	return missing, nil
 }
 
-// replay sends a load, and writes its run to dir unless that is "".
-func (p *Probe) replay(ctx context.Context, server *statusClient, l Load, dir string, o Options) (savedRun, error) {
-	s := live.Defaults()
-	s.Targets, s.Model = []string{p.Server.URL}, p.Server.Model
-	s.Tokens, s.Arrival = live.TokensLength, l.arrival()
-	s.Run, s.CacheSalt = rand.Text()[:12], live.SaltRun
-	if dir != "" { // a burst would reach the server in an order that no simulation knows
-		everyMs := math.Ceil(p.predictedMs[l] / float64(l.Requests)) // so the last starts about when the first ends
-		s.RampMs = everyMs * float64(l.Clients)
+// dropUnusableRuns removes the runs from the index that are unreadable, no longer planned, or unacceptably disturbed.
+func (p *Probe) dropUnusableRuns(o Options) {
+	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r savedRun) bool {
+		_, err := rundir.Open(filepath.Join(p.dir, r.Name))
+		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.toleratesDisturbance(r.Disturbed, o)
+	})
+}
+
+func (p *Probe) hasRun(load Load) bool {
+	return slices.ContainsFunc(p.index.Runs, func(r savedRun) bool { return r.Load == load })
+}
+
+// replay sends a load, and writes its run to dir. dir is "" for the warm-up and the bursts, which are not saved.
+func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir string, o Options) (savedRun, error) {
+	settings := live.Defaults()
+	settings.Targets = []string{p.Server.URL}
+	settings.Model = p.Server.Model
+	settings.Tokens = live.TokensLength
+	settings.Arrival = load.arrival()
+	settings.Run = rand.Text()[:12]
+	settings.CacheSalt = live.SaltRun
+
+	// Clients that start together reach the server in an order that no simulation knows. Stagger those of a saved
+	// run, so that the last client starts about when the first request ends.
+	if dir != "" {
+		gapMs := math.Ceil(p.predictedMs[load] / float64(load.Requests))
+		settings.RampMs = gapMs * float64(load.Clients)
 	}
+
 	o.Live.Out = dir
-	r, err := live.Prepare(ctx, s, l.trace(s.Run), o.Live)
+	replayer, err := live.Prepare(ctx, settings, load.trace(settings.Run), o.Live)
 	if err != nil {
 		return savedRun{}, cmp.Or(ctx.Err(), err)
 	}
-	before := server.settled(ctx, isIdle)
-	result, err := r.Run(ctx)
+
+	activityBefore := status.settled(ctx, isIdle)
+	result, err := replayer.Run(ctx)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return savedRun{}, err
 	}
-	one := result.Repetitions[0]
-	if failed := one.Failures; failed.Calls > 0 {
-		return savedRun{}, failure(l, failed)
+	repetition := result.Repetitions[0]
+	if repetition.Failures.Calls > 0 {
+		return savedRun{}, failedRequestsError(load, repetition.Failures)
 	}
-	other, now, err := p.otherTraffic(ctx, server, before, one.Summary.InputTokens, one.Summary.OutputTokens)
+
+	// The server's counters show whether the load had the server to itself.
+	summary := repetition.Summary
+	disturbance, activityAfter, err := p.otherTraffic(ctx, status, activityBefore, summary.InputTokens, summary.OutputTokens)
 	if err == nil && ctx.Err() == nil {
-		p.index.Outputs = now.Outputs
+		p.index.Outputs = activityAfter.Outputs
 	}
-	if err == nil && now.Frontend {
-		err = p.checkInstances(now, o)
+	if err == nil && activityAfter.Frontend {
+		err = p.checkInstances(activityAfter, o)
 	}
-	if err == nil && !p.accepts(other, o) {
-		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes", l.Name, other).
+	if err == nil && !p.toleratesDisturbance(disturbance, o) {
+		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes", load.Name, disturbance).
 			Remedy(waitOrInsist)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return savedRun{}, err
 	}
-	o.Say(fmt.Sprintf("%s: done in %s", l.Name, human.Duration(one.Summary.DurationMs)))
-	return savedRun{Load: l, AsText: one.Fidelity.Text != nil, LagMs: float64(one.Lag.P90), Disturbed: other}, nil
+
+	o.Say(fmt.Sprintf("%s: done in %s", load.Name, human.Duration(summary.DurationMs)))
+	return savedRun{
+		Load:      load,
+		AsText:    repetition.Fidelity.Text != nil,
+		LagMs:     float64(repetition.Lag.P90),
+		Disturbed: disturbance,
+	}, nil
 }
 
-// accepts reports whether a load counts, given the clause on what else the server did.
-func (p *Probe) accepts(disturbed string, o Options) bool {
-	return disturbed == "" || o.WhileBusy || disturbed == unobserved && p.statesInstances()
+// toleratesDisturbance reports whether a run counts. disturbance is the clause of [Probe.otherTraffic] on what else
+// the server did, or "".
+func (p *Probe) toleratesDisturbance(disturbance string, o Options) bool {
+	return disturbance == "" || o.WhileBusy || (disturbance == unobserved && p.statesInstances())
 }
 
 var errFailed = errors.New("requests failed")
 
-// failure describes the failed requests of a load.
-func failure(l Load, failed live.Failures) error {
+// failedRequestsError describes the failed requests of a load.
+func failedRequestsError(load Load, failed live.Failures) error {
 	first := failed.First[0]
 	cause := first.Detail
 	if first.Status >= http.StatusBadRequest {
 		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
 	}
 
-	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, l.Requests, errFailed, l.Name, cause)
+	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, load.Requests, errFailed, load.Name, cause)
 	if first.Status == http.StatusTooManyRequests {
-		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", l.Clients)
+		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", load.Clients)
 	}
 	return err
 }
 
-// Prepare returns the correction of a finished measurement.
+// Prepare returns the correction of a finished measurement, ready to be solved.
 func (p *Probe) Prepare() (*fitting.Correction, error) {
-	// A simulated server chooses experts as its settings say, whatever the tokens are.
-	replays := fitting.Replays{HeldOut: filepath.Join(p.dir, check), IDs: !p.index.Runs[0].AsText, Random: !p.Server.Simulated}
-	var disturbed []string
-	found := slices.Clone(p.findings)
-	if doubt := p.reported.Unsimulated(); doubt != "" {
-		found.Add("description_in_doubt", "%s", doubt)
-	}
-	if p.index.Uncounted && !p.statesInstances() {
-		found.Add("description_in_doubt", "One instance was assumed, which the server's metrics do not confirm. If several answered, each is slower than fitted: give their number in --instances.")
+	replays := fitting.Replays{
+		HeldOut: filepath.Join(p.dir, check),
+		IDs:     !p.index.Runs[0].AsText,
+		// A simulated server chooses experts as its settings say, whatever the tokens are.
+		Random: !p.Server.Simulated,
 	}
 	for _, r := range p.index.Runs {
 		if r.Name != check {
 			replays.Fitted = append(replays.Fitted, filepath.Join(p.dir, r.Name))
 		}
+	}
+
+	correction, err := fitting.PrepareReplays(p.mergedConfig, replays)
+	if err == nil {
+		correction.Findings = slices.DeleteFunc(correction.Findings, matchesAnyFinding(p.blockOverrideFindings))
+		correction.Findings.Join(p.measurementFindings()...)
+	}
+	return correction, err
+}
+
+// measurementFindings returns p.findings, followed by the warnings about the server and the saved runs.
+func (p *Probe) measurementFindings() metrics.Findings {
+	findings := slices.Clone(p.findings)
+	if warning := p.reported.Unsimulated(); warning != "" {
+		findings.Add("description_in_doubt", "%s", warning)
+	}
+	if p.index.Uncounted && !p.statesInstances() {
+		findings.Add("description_in_doubt", "One instance was assumed, which the server's metrics do not confirm. "+
+			"If several answered, each is slower than fitted: give their number in --instances.")
+	}
+
+	var disturbedLoads []string
+	var firstDisturbance string
+	for _, r := range p.index.Runs {
 		if r.Disturbed != "" {
-			disturbed = append(disturbed, r.Name)
+			disturbedLoads = append(disturbedLoads, r.Name)
+			firstDisturbance = cmp.Or(firstDisturbance, r.Disturbed)
 		}
 	}
-	if i := slices.IndexFunc(p.index.Runs, func(r savedRun) bool { return r.Disturbed != "" }); i >= 0 {
-		found.Add("times_in_doubt", "Other traffic would be mistaken for slower forward passes in these loads: %s. During the first, the server %s.", human.Names(disturbed), p.index.Runs[i].Disturbed)
+	if disturbedLoads != nil {
+		findings.Add("times_in_doubt",
+			"Other traffic would be mistaken for slower forward passes in these loads: %s. During the first, the server %s.",
+			human.Names(disturbedLoads), firstDisturbance)
 	}
-	if r := slices.MaxFunc(p.index.Runs, func(a, b savedRun) int { return cmp.Compare(a.LagMs, b.LagMs) }); r.LagMs > live.DegradedMs {
-		found.Add("times_in_doubt", "The client sent a tenth of the load %s at least %s late, which counts as the server's TTFT: delete %s, and measure from a machine with an idle core.",
-			r.Name, human.Duration(r.LagMs), p.dir)
+
+	byLag := func(a, b savedRun) int { return cmp.Compare(a.LagMs, b.LagMs) }
+	worstRun := slices.MaxFunc(p.index.Runs, byLag)
+	if worstRun.LagMs > live.DegradedMs {
+		findings.Add("times_in_doubt",
+			"The client sent a tenth of the load %s at least %s late, which counts as the server's TTFT: "+
+				"delete %s, and measure from a machine with an idle core.",
+			worstRun.Name, human.Duration(worstRun.LagMs), p.dir)
 	}
-	c, err := fitting.PrepareReplays(p.mergedConfig, replays)
-	if err == nil {
-		c.Findings = slices.DeleteFunc(c.Findings, among(p.blockOverrideFindings))
-		c.Findings.Join(found...)
-	}
-	return c, err
+	return findings
 }

@@ -91,7 +91,7 @@ func TestCountersBeyondTheSlackOfALoadShowOtherTraffic(t *testing.T) {
 			s := newSite(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				fmt.Fprintf(w, page, c.running, 700+c.prompts, 300+c.outputs)
 			}))
-			server := newPages("http://server", &s.options.Live)
+			server := newStatusClient("http://server", &s.options.Live)
 			defer server.client.Close()
 			p := Probe{Server: &Server{}, metricsCoverAllRanks: true}
 			clause, _, err := p.otherTraffic(t.Context(), server, serverinfo.Activity{Known: true, Prompts: 700, Outputs: 300}, 2000, 1000)

@@ -62,8 +62,8 @@ type statusClient struct {
 	header http.Header
 }
 
-// newPages uses the key and the dialer of o. The caller must close the client.
-func newPages(url string, o *live.Options) *statusClient {
+// newStatusClient uses the key and the dialer of o. The caller must close the client.
+func newStatusClient(url string, o *live.Options) *statusClient {
 	const timeout = 30 * time.Second
 	p := &statusClient{url: url, header: http.Header{}}
 	p.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
@@ -89,7 +89,7 @@ func (p *statusClient) activity(ctx context.Context) serverinfo.Activity {
 // Ask reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
 // SGLang list aliases and LoRA adapters after their model.
 func Ask(ctx context.Context, url string, o *live.Options) (*Server, error) {
-	p := newPages(strings.TrimRight(url, "/"), o)
+	p := newStatusClient(strings.TrimRight(url, "/"), o)
 	defer p.client.Close()
 	first := gjson.GetBytes(p.get(ctx, "/v1/models"), "data.0.id").Str
 	c, err := (&probe.Prober{Client: p.client, URL: p.url, Header: p.header, Recorded: first}).Describe(ctx)

@@ -89,18 +89,18 @@ func (p *statusClient) isBusy(ctx context.Context) bool {
 
 // checkInstances asks for the number of instances if the metrics cannot confirm it. The counter of an engine does,
 // by having all tokens of each load. A frontend names its workers, once they have answered.
-func (p *Probe) checkInstances(now serverinfo.Activity, o Options) error {
+func (p *Probe) checkInstances(activity serverinfo.Activity, o Options) error {
 	described := 0
 	for i := range p.plan.Pools {
 		described += p.plan.Pools[i].Instances
 	}
-	isConfirmed := now.Workers > 0 || !now.Frontend && p.countsAll(now)
+	isConfirmed := activity.Workers > 0 || !activity.Frontend && p.countsAll(activity)
 	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
 	switch {
-	case now.Workers > described && !o.WhileBusy:
-		return usererr.New("%s has %d workers, but the configuration has %d", p.Server.URL, now.Workers, described).
-			Remedy("Give their number with --instances %d.", now.Workers)
-	case now.Workers > described: // those of other models count too
+	case activity.Workers > described && !o.WhileBusy:
+		return usererr.New("%s has %d workers, but the configuration has %d", p.Server.URL, activity.Workers, described).
+			Remedy("Give their number with --instances %d.", activity.Workers)
+	case activity.Workers > described: // those of other models count too
 		p.index.Uncounted = true
 	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
 		return usererr.New("%s has no counter that confirms that one server answers, and several would be mistaken for a fast one", p.Server.URL).
@@ -117,23 +117,23 @@ func slack(tokens int64) int64 { return 32 + tokens/100 }
 // on what else the server did, or "", and the last reading. If the counters lack tokens, the URL leads to several
 // servers, and that is an error.
 func (p *Probe) otherTraffic(
-	ctx context.Context, server *statusClient, before serverinfo.Activity, prompts, outputs int64,
-) (clause string, now serverinfo.Activity, err error) {
+	ctx context.Context, status *statusClient, before serverinfo.Activity, prompts, outputs int64,
+) (clause string, after serverinfo.Activity, err error) {
 	hasAll := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-slack(outputs) }
-	now = server.settled(ctx, func(a serverinfo.Activity) bool { return hasAll(a) && !a.Busy })
-	now = server.pastStaleGauge(ctx, now)
-	otherPrompts, otherOutputs := now.Prompts-before.Prompts-prompts, now.Outputs-before.Outputs-outputs
+	after = status.settled(ctx, func(a serverinfo.Activity) bool { return hasAll(a) && !a.Busy })
+	after = status.pastStaleGauge(ctx, after)
+	otherPrompts, otherOutputs := after.Prompts-before.Prompts-prompts, after.Outputs-before.Outputs-outputs
 	switch {
-	case !before.Known || !p.countsAll(now):
+	case !before.Known || !p.countsAll(after):
 		clause = unobserved
-	case !hasAll(now):
+	case !hasAll(after):
 		err = usererr.New("%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there",
 			p.Server.URL, human.Count(float64(outputs))).
 			Remedy("Give --target the URL of one worker, or add their number with --instances N.")
 	case otherPrompts > slack(prompts) || otherOutputs > slack(outputs):
 		clause = fmt.Sprintf("served other requests with %s prompt and %s output tokens", human.Count(float64(max(0, otherPrompts))), human.Count(float64(max(0, otherOutputs))))
-	case now.Busy:
+	case after.Busy:
 		clause = "served other requests, which were still running at the end"
 	}
-	return clause, now, err
+	return clause, after, err
 }

@@ -39,7 +39,7 @@ func TestAStaleGaugeIsWaitedForWhileTheCountersStandStill(t *testing.T) {
 				now := time.Since(began).Seconds()
 				fmt.Fprintf(w, "sglang:num_running_reqs %v\nsglang:generation_tokens_total %v\n", max(0, c.staleSeconds-now), now*c.tokensPerSecond)
 			}))
-			server := newPages("http://server", &s.options.Live)
+			server := newStatusClient("http://server", &s.options.Live)
 			defer server.client.Close()
 			if busy := server.isBusy(t.Context()); busy != c.busy || time.Since(began).Seconds() > c.mostSeconds {
 				t.Errorf("%+v: %t after %v", c, busy, time.Since(began))
