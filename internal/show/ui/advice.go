@@ -15,113 +15,144 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// errorText returns the whole message of a refusal in the page's words.
-func (v formValues) errorText(x string, r *commandError) string {
-	var all advice.Advice
-	if !r.needsMatch() { // the advice then says what to enter as the labels
-		for _, p := range r.Problems {
-			all = all.And(p.Advice)
+// errorText returns a command's error message, with the labels of the form's fields in place of flags and keys.
+func (v formValues) errorText(setupLetter string, cmdErr *commandError) string {
+	// Advice for the command line is cut from the message, unless it says what to enter in matchField.
+	var adviceToCut advice.Advice
+	if !cmdErr.needsMatch() {
+		for _, p := range cmdErr.Problems {
+			adviceToCut = adviceToCut.And(p.Advice)
 		}
 	}
 
-	text := withCapital(v.namedFields(x).inOwnWords(r.Message, all))
-	if inputField.sets(all.Key) {
+	text := withCapital(v.namedFields(setupLetter).inOwnWords(cmdErr.Message, adviceToCut))
+	if inputField.sets(adviceToCut.Key) {
 		text += "\n  Enter your load and its mean lengths under “Traffic” instead."
 	}
 	return text
 }
 
-// refusedTrial shows why a trial of a setup did not run.
-func (q *checkedForm) refusedTrial(x string, p *study.Point) g.Node {
-	return problem(withCapital(q.namedFields(x).inOwnWords(p.Reason, p.ReasonAdvice)))
+// renderRefusedTrial shows why a trial of a setup did not run.
+func (q *checkedForm) renderRefusedTrial(setupLetter string, trial *study.Point) g.Node {
+	reason := q.namedFields(setupLetter).inOwnWords(trial.Reason, trial.ReasonAdvice)
+	return problem(withCapital(reason))
 }
 
-// follow returns the button that follows advice on a setup or leads to its field, or nil if there is no such field.
-func (q *checkedForm) follow(x string, a advice.Advice) g.Node {
-	f, hasField := q.fieldOf(x, a.Key)
+// adviceButton returns the button that applies advice to a setup or leads to its field, or nil if there is no such field.
+func (q *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.Node {
+	field, hasField := q.fieldOf(setupLetter, advised.Key)
+	scaleIsHidden := advised.Key == scaleField.key && q.hasLog() && !hasField // the load is counted in another way
+
 	switch {
-	case a.Key == "arrival."+byUsers && q.axis() != byUsers:
+	case advised.Key == "arrival."+byUsers && q.axis() != byUsers:
 		return setter("Count users or agents", url.Values{axisField.name: {byUsers}})
-	case a.Key == "arrival.mode", a.Key == scaleField.key && q.hasLog() && !hasField:
+	case advised.Key == "arrival.mode", scaleIsHidden:
 		return goTo(axisField)
 	case !hasField:
 		return nil
-	case f.name == modelField.name:
-		return g.Group{pickFile("Choose its config.json"),
-			g.If(!q.takesModel(x), setter("Enter the model’s name", url.Values{modelField.name: {q.model}, renameField.forSetup(x).name: {"on"}}))}
-	case a.Value == "":
-		return goTo(f)
+	case field.name == modelField.name:
+		return q.modelButtons(setupLetter)
+	case advised.Value == "":
+		return goTo(field)
 	}
-	return q.change(x, map[string]string{a.Key: a.Value})
+	return q.settingsButton(setupLetter, map[string]string{advised.Key: advised.Value})
 }
 
-// change returns the button that gives keys their values, or nil unless each has a field.
-func (q *checkedForm) change(x string, settings map[string]string) g.Node {
-	set := url.Values{}
-	var texts []string
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		f, ok := q.fieldOf(x, key)
-		if !ok {
+// modelButtons offers to upload a model's config.json. If a setup has its model from a launch line or a file, a second
+// button switches it to the form's model.
+func (q *checkedForm) modelButtons(setupLetter string) g.Node {
+	useFormModel := url.Values{
+		modelField.name:                        {q.model},
+		renameField.forSetup(setupLetter).name: {"on"},
+	}
+	return g.Group{
+		pickFile("Choose its config.json"),
+		g.If(!q.takesModel(setupLetter), setter("Enter the model’s name", useFormModel)),
+	}
+}
+
+// settingsButton returns the button that enters settings in the form, or nil if there are none or one has no field.
+func (q *checkedForm) settingsButton(setupLetter string, valuesByKey map[string]string) g.Node {
+	fieldValues := url.Values{}
+	var phrases []string
+	for _, key := range slices.Sorted(maps.Keys(valuesByKey)) {
+		field, hasField := q.fieldOf(setupLetter, key)
+		if !hasField {
 			return nil
 		}
-		value := f.displayValue(settings[key])
-		set.Set(f.name, value)
-		if i := slices.IndexFunc(f.options, func(o option) bool { return o.value == value && o.text != value }); i >= 0 {
-			value = "“" + f.options[i].text + "”"
+		value := field.displayValue(valuesByKey[key])
+		fieldValues.Set(field.name, value)
+		phrases = append(phrases, "“"+field.label+"” to "+field.valueLabel(value))
+	}
+
+	// An advised system prompt takes the place of the earlier turns.
+	if fieldValues.Has(prefixField.name) {
+		fieldValues.Set(cachedField.name, "")
+	}
+	return g.If(phrases != nil, setter("Set "+strings.Join(phrases, " and "), fieldValues))
+}
+
+// valueLabel returns a value as it is, or, if the field's menu shows another text for it, that text in quotes.
+func (f formField) valueLabel(value string) string {
+	for _, o := range f.options {
+		if o.value == value && o.text != value {
+			return "“" + o.text + "”"
 		}
-		texts = append(texts, "“"+f.label+"” to "+value)
 	}
-	if set.Has(prefixField.name) { // it takes the place of the earlier turns
-		set.Set(cachedField.name, "")
-	}
-	return g.If(texts != nil, setter("Set "+strings.Join(texts, " and "), set))
+	return value
 }
 
-// finding shows a finding about a setup.
-func (q *checkedForm) finding(x, class string, f metrics.Finding) g.Node {
-	text := q.namedFields(x).inOwnWords(f.Text, f.Advice)
-	return h.P(h.Class(class), g.Text(text+" "), q.follow(x, cmp.Or(f.Advice, advice.Advice{Key: f.Setting})))
+// renderFinding shows a finding about a setup, with a button for its advice or else for the setting that it concerns.
+func (q *checkedForm) renderFinding(setupLetter, cssClass string, finding metrics.Finding) g.Node {
+	text := q.namedFields(setupLetter).inOwnWords(finding.Text, finding.Advice)
+	advised := cmp.Or(finding.Advice, advice.Advice{Key: finding.Setting})
+	return h.P(h.Class(cssClass), g.Text(text+" "), q.adviceButton(setupLetter, advised))
 }
 
-// weighty shows the findings that are more than notes.
-func (q *checkedForm) weighty(x string, found metrics.Findings) g.Node {
-	return g.Map(found, func(f metrics.Finding) g.Node { return g.If(f.Weight != metrics.Note, q.finding(x, "caution", f)) })
+// renderCautions shows the findings that are more than notes.
+func (q *checkedForm) renderCautions(setupLetter string, findings metrics.Findings) g.Node {
+	return g.Map(findings, func(f metrics.Finding) g.Node {
+		return g.If(f.Weight != metrics.Note, q.renderFinding(setupLetter, "caution", f))
+	})
 }
 
-// failure says why the command of a setup gave no result, and marks the fields at fault.
-func (q *checkedForm) failure(x string, r *commandError) (nodes g.Group) {
-	for _, p := range r.Problems {
-		p.Text = cmp.Or(p.Text, r.Message)
-		nodes = append(nodes, q.commandProblem(x, p))
+// renderCommandError shows why the command of a setup gave no result, and marks the fields at fault.
+func (q *checkedForm) renderCommandError(setupLetter string, cmdErr *commandError) (nodes g.Group) {
+	for _, p := range cmdErr.Problems {
+		p.Text = cmp.Or(p.Text, cmdErr.Message)
+		nodes = append(nodes, q.renderProblem(setupLetter, p))
 	}
-	if r.Size != nil {
-		nodes = append(nodes, paragraph(r.Size.Text+"."))
+
+	if cmdErr.Size != nil {
+		nodes = append(nodes, paragraph(cmdErr.Size.Text+"."))
 	}
-	return append(nodes, g.If(r.Problems == nil, problem(r.Message)))
+	return append(nodes, g.If(cmdErr.Problems == nil, problem(cmdErr.Message)))
 }
 
-// commandProblem shows one problem of a setup's command, with the button that follows its advice.
-func (q *checkedForm) commandProblem(x string, p study.Problem) g.Node {
-	f, hasField := q.fieldAtFault(x, p)
-	if p.Advice.Key == "" && p.Key == modelField.key && !q.takesModel(x) {
+// renderProblem shows one problem of a setup's command, with the button that follows its advice.
+func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node {
+	field, hasField := q.fieldAtFault(setupLetter, p)
+	if p.Advice.Key == "" && p.Key == modelField.key && !q.takesModel(setupLetter) {
 		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
-		p.Advice.Key = p.Key
+		p.Advice.Key = p.Key // so that the model's buttons appear
 	}
 
-	fields := q.namedFields(x)
+	// Replace the flags and keys in the text with the labels of their fields.
+	fields := q.namedFields(setupLetter)
 	switch {
-	case f.hasFlag(p.Flag):
-		fields[p.Flag] = f
+	case field.hasFlag(p.Flag):
+		fields[p.Flag] = field
 	case p.Key != "" && !hasField:
+		// The user wrote this key in a file, so keys stay as they are. The flag is only how the page passed it on.
 		fields.forgetKeys()
-		p.Text = strings.TrimPrefix(p.Text, p.Flag+": ") // the page has passed the user's file with this flag
+		p.Text = strings.TrimPrefix(p.Text, p.Flag+": ")
 	}
 	text := fields.inOwnWords(p.Text, p.Advice)
 
-	// The setting at fault is named once.
+	// Name the setting at fault, unless the text does so or there is advice. A leading key gets no capital.
 	subject := p.Key
 	if hasField {
-		subject = f.quotedLabel()
+		subject = field.quotedLabel()
 	}
 	if p.Advice.Key == "" && !strings.Contains(text, subject) {
 		text = subject + ": " + text
@@ -129,22 +160,31 @@ func (q *checkedForm) commandProblem(x string, p study.Problem) g.Node {
 	if subject == "" || !strings.HasPrefix(text, subject) {
 		text = withCapital(text)
 	}
-	return g.Group{h.P(h.Class("problem"), g.Text(text+" "), q.follow(x, p.Advice)), g.If(hasField, faulty(f.name))}
+
+	return g.Group{
+		h.P(h.Class("problem"), g.Text(text+" "), q.adviceButton(setupLetter, p.Advice)),
+		g.If(hasField, faulty(field.name)),
+	}
 }
 
-func (q *checkedForm) fieldAtFault(x string, p study.Problem) (f formField, ok bool) {
-	for _, f := range slices.Concat([]formField{lineField.forSetup(x)}, q.fieldsOf(x)) {
-		if f.sets(p.Key) || f.hasFlag(p.Flag) {
-			return f, true
+// fieldAtFault returns the field that supplies the key or the flag of a problem, and whether there is one.
+func (q *checkedForm) fieldAtFault(setupLetter string, p study.Problem) (formField, bool) {
+	fields := slices.Concat([]formField{lineField.forSetup(setupLetter)}, q.fieldsOf(setupLetter))
+	for _, field := range fields {
+		if field.sets(p.Key) || field.hasFlag(p.Flag) {
+			return field, true
 		}
 	}
-	return q.loadField(), p.Flag == "--vary"
+	return q.loadField(), p.Flag == "--vary" // the flag with which the page passes the load
 }
 
 // lacksGPU reports whether a setup has no result because none of its inputs names a GPU.
-func (q *checkedForm) lacksGPU(x string, r *commandError) bool {
-	return r != nil && q.get(gpuField.forSetup(x)) == "" && slices.ContainsFunc(r.Problems, func(p study.Problem) bool {
-		f, _ := q.fieldAtFault(x, p)
-		return f.key == gpuField.key
+func (q *checkedForm) lacksGPU(setupLetter string, cmdErr *commandError) bool {
+	if cmdErr == nil || q.get(gpuField.forSetup(setupLetter)) != "" {
+		return false
+	}
+	return slices.ContainsFunc(cmdErr.Problems, func(p study.Problem) bool {
+		field, _ := q.fieldAtFault(setupLetter, p)
+		return field.key == gpuField.key
 	})
 }

@@ -202,8 +202,8 @@ func (s *Server) simulate(ctx context.Context, q *checkedForm, u *setup, update 
 // answer runs the command of each setup, and redraws the page after every event.
 func (s *Server) answer(ctx context.Context, q *checkedForm, send func(domUpdates)) {
 	var setups []*setup
-	for _, x := range q.letters() {
-		setups = append(setups, &setup{letter: x})
+	for _, setupLetter := range q.letters() {
+		setups = append(setups, &setup{letter: setupLetter})
 	}
 	send(domUpdates{"about": s.aboutModel(q), "commands": commands(q, setups), "runs": s.runLinks()})
 	var drawing sync.Mutex
@@ -222,10 +222,10 @@ func (s *Server) answer(ctx context.Context, q *checkedForm, send func(domUpdate
 	}
 	var panel g.Group
 	judged := map[string]bool{} // a copy of a card has the same logs
-	for _, x := range q.letters() {
-		for _, log := range ofKind(q.files[serverSlot.forSetup(x).name], engineLog) {
+	for _, setupLetter := range q.letters() {
+		for _, log := range ofKind(q.files[serverSlot.forSetup(setupLetter).name], engineLog) {
 			if !judged[log.path] {
-				panel = append(panel, s.explained(ctx, q, x, log).panel)
+				panel = append(panel, s.explained(ctx, q, setupLetter, log).panel)
 			}
 			judged[log.path] = true
 		}

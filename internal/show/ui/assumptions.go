@@ -111,7 +111,7 @@ func (u *setup) cautions(q *checkedForm) g.Node {
 	if u.failsToStart() { // its verdict has the voids
 		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voids, f) })
 	}
-	return g.Group{list, q.weighty(u.letter, shown)}
+	return g.Group{list, q.renderCautions(u.letter, shown)}
 }
 
 // assumptions is the control behind which a card has its scenarios and its notes.
@@ -121,13 +121,13 @@ func (u *setup) assumptions(q *checkedForm) g.Node {
 	}
 	var list g.Group
 	for _, d := range u.scenarios() {
-		list = append(list, h.P(g.Textf("The capacity is %s %s. ", q.loadText(optional.Or(d.Load, 0)), d.Condition), q.change(u.letter, d.Settings)))
+		list = append(list, h.P(g.Textf("The capacity is %s %s. ", q.loadText(optional.Or(d.Load, 0)), d.Condition), q.settingsButton(u.letter, d.Settings)))
 	}
 	p := u.trialAtUserLoad()
 	isOverloaded := !u.meets() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
 	list = append(list, g.If(!isOverloaded && !q.isBatch(), hint(page.RangeOf(p.Expected))))
 	for _, f := range u.findings.Of(metrics.Note) {
-		list = append(list, q.finding(u.letter, "hint", f))
+		list = append(list, q.renderFinding(u.letter, "hint", f))
 		if canFit := u.letter == letters[0] && q.files[fittedFile] == nil && q.files[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
 			list = append(list, h.P(pickFile("Add a benchmark of your server")))
 		}

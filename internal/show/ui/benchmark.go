@@ -75,12 +75,12 @@ type explanation struct {
 }
 
 // explained holds a benchmark's result or an engine's log against a setup.
-func (s *Server) explained(ctx context.Context, q *checkedForm, x string, file upload) (e explanation) {
+func (s *Server) explained(ctx context.Context, q *checkedForm, setupLetter string, file upload) (e explanation) {
 	title := "Your benchmark against setup A: " + file.name
 	if file.kind != benchmarkFile {
-		title = "Your server’s log against setup " + strings.ToUpper(x) + ": " + file.name
+		title = "Your server’s log against setup " + strings.ToUpper(setupLetter) + ": " + file.name
 	}
-	use := q.asTraffic(x, file)
+	use := q.asTraffic(setupLetter, file)
 	var speed struct {
 		Text, Server string
 		Normal       *bool
@@ -89,10 +89,10 @@ func (s *Server) explained(ctx context.Context, q *checkedForm, x string, file u
 		Findings     metrics.Findings
 		Limits       struct{ Text string }
 	}
-	c := q.explain(x, file)
+	c := q.explain(setupLetter, file)
 	if err := s.program.ask(ctx, c, &speed, nil); err != nil {
 		r := asRefusal(err)
-		var why g.Node = q.failure(x, r)
+		var why g.Node = q.renderCommandError(setupLetter, r)
 		if slices.ContainsFunc(r.Problems, func(p study.Problem) bool { return p.Flag == "--"+byRate }) {
 			why = problem("This result does not say how its requests were sent. Paste the benchmark’s command too, above its output.")
 		}
@@ -113,21 +113,21 @@ func (s *Server) explained(ctx context.Context, q *checkedForm, x string, file u
 		speed.Limits.Text = "" // it would read as the cause of the difference
 	}
 	if speed.WouldFit != nil {
-		u := s.simulated(ctx, q, x)
+		u := s.simulated(ctx, q, setupLetter)
 		speed.WouldFit = lists.Filter(speed.WouldFit, func(r remedy) bool { return !u.cutsRequests(contextField.key, r.settings()[contextField.key]) })
 	}
-	remedies := h.Div(h.Class("actions"), g.Map(speed.WouldFit, func(r remedy) g.Node { return q.change(x, r.settings()) }))
-	content := g.Group{paragraph(human.Join(" ", speed.Text, speed.Limits.Text)), paragraph(q.basis(x, file, speed.Server)),
-		g.Map(speed.Loads, q.table), remedies, q.weighty(x, speed.Findings)}
+	remedies := h.Div(h.Class("actions"), g.Map(speed.WouldFit, func(r remedy) g.Node { return q.settingsButton(setupLetter, r.settings()) }))
+	content := g.Group{paragraph(human.Join(" ", speed.Text, speed.Limits.Text)), paragraph(q.basis(setupLetter, file, speed.Server)),
+		g.Map(speed.Loads, q.table), remedies, q.renderCautions(setupLetter, speed.Findings)}
 	e.panel = banner(title, content, g.Group{mark, use}, c)
 	e.loads = speed.Loads
 	return e
 }
 
 // isContradicted reports whether a benchmark contradicts the speed at which a setup is simulated.
-func (q *checkedForm) isContradicted(x string) bool {
-	isMended := q.usesFit(x) && !q.files[fittedFile][0].missesTTFT
-	return q.contradicted && x == letters[0] && !isMended
+func (q *checkedForm) isContradicted(setupLetter string) bool {
+	isMended := q.usesFit(setupLetter) && !q.files[fittedFile][0].missesTTFT
+	return q.contradicted && setupLetter == letters[0] && !isMended
 }
 
 // remedy is a change with which a server would start.
@@ -143,11 +143,11 @@ func (r remedy) settings() map[string]string {
 }
 
 // basis says with what a command has compared a file, and what the cards take from that file.
-func (q *checkedForm) basis(x string, file upload, server string) string {
+func (q *checkedForm) basis(setupLetter string, file upload, server string) string {
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
 	case engineLog:
-		return text + ". The setup takes its settings from " + describing(q.files[serverSlot.forSetup(x).name])[0].name + ", but not its speed."
+		return text + ". The setup takes its settings from " + describing(q.files[serverSlot.forSetup(setupLetter).name])[0].name + ", but not its speed."
 	case logExcerpt:
 		return text + ". The log lacks its start-up lines, so give setup A the settings of the server that wrote it."
 	}
@@ -155,9 +155,9 @@ func (q *checkedForm) basis(x string, file upload, server string) string {
 }
 
 // asTraffic returns the button that makes an engine's log the traffic, with the others beside it, if it counts requests.
-func (q *checkedForm) asTraffic(x string, log upload) g.Node {
+func (q *checkedForm) asTraffic(setupLetter string, log upload) g.Node {
 	var ids []string
-	for _, file := range slices.Concat(q.files[serverSlot.forSetup(x).name], q.files[benchmarkFile]) {
+	for _, file := range slices.Concat(q.files[serverSlot.forSetup(setupLetter).name], q.files[benchmarkFile]) {
 		if file.hasRequests {
 			ids = append(ids, filepath.Base(file.path))
 		}

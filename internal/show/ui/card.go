@@ -51,18 +51,18 @@ func (u *setup) outcome(q *checkedForm) g.Node {
 	case u.refusal != nil && u.refusal.Shortage != nil:
 		return u.shortage(q, u.refusal.Shortage)
 	case q.lacksGPU(u.letter, u.refusal):
-		return g.Group{verdict(unknown, "No verdict"), q.failure(u.letter, u.refusal)}
+		return g.Group{verdict(unknown, "No verdict"), q.renderCommandError(u.letter, u.refusal)}
 	case u.refusal != nil && !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), q.failure(u.letter, u.refusal)}
+		return g.Group{verdict(bad, "Cannot run"), q.renderCommandError(u.letter, u.refusal)}
 	case p == nil:
 		return verdict(unknown, "No verdict")
 	case u.failsToStart():
 		return u.wouldNotStart(q)
 	case u.refusesLoad():
 		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)),
-			q.refusedTrial(u.letter, p), faulty(q.loadField().name)}
+			q.renderRefusedTrial(u.letter, p), faulty(q.loadField().name)}
 	case !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), q.refusedTrial(u.letter, p)}
+		return g.Group{verdict(bad, "Cannot run"), q.renderRefusedTrial(u.letter, p)}
 	case q.isBatch() && p.Job != nil:
 		return u.batch(q, p)
 	}
@@ -82,7 +82,7 @@ func (u *setup) outcome(q *checkedForm) g.Node {
 			}
 			return paragraph("At your load, " + human.Attainment(*p.Attainment) + " of the requests are fast enough.")
 		}),
-		g.Iff(u.refusal != nil, func() g.Node { return q.failure(u.letter, u.refusal) }),
+		g.Iff(u.refusal != nil, func() g.Node { return q.renderCommandError(u.letter, u.refusal) }),
 		g.If(style != unknown, u.reversal(q)), h.Div(h.Class("actions"), u.moreGPUs()),
 	}
 }
@@ -171,7 +171,7 @@ func (u *setup) wouldNotStart(q *checkedForm) g.Node {
 		if offer != nil && contextField.sets(f.Advice.Key) && f.Advice.Value == "" {
 			f.Advice.Key = "" // the offer has a value
 		}
-		return q.finding(u.letter, "problem", f)
+		return q.renderFinding(u.letter, "problem", f)
 	})
 	return g.Group{verdict(bad, "Would not start"), reasons, h.Div(h.Class("actions"), offer)}
 }

@@ -41,9 +41,9 @@ func (c command) withFiles(flag string, files ...upload) command {
 }
 
 // server returns a command with the launch line or the files of a setup, and then as [checkedForm.withSetup] does.
-func (q *checkedForm) server(name, x string, fields ...formField) command {
-	c := command{args: []string{name}, line: q.line(x)}
-	for _, file := range describing(q.files[serverSlot.forSetup(x).name]) {
+func (q *checkedForm) server(name, setupLetter string, fields ...formField) command {
+	c := command{args: []string{name}, line: q.line(setupLetter)}
+	for _, file := range describing(q.files[serverSlot.forSetup(setupLetter).name]) {
 		if file.kind == scriptFile {
 			c.line = file.script
 			c.files = append(c.files, file)
@@ -54,24 +54,24 @@ func (q *checkedForm) server(name, x string, fields ...formField) command {
 	if c.line != "" {
 		c = c.with(lineField.argument("-"))
 	}
-	return q.withSetup(c, x, fields)
+	return q.withSetup(c, setupLetter, fields)
 }
 
 // withSetup adds the model of a setup, its settings that no field holds, and some of its fields.
-func (q *checkedForm) withSetup(c command, x string, fields []formField) command {
-	if q.takesModel(x) && q.model != "" {
+func (q *checkedForm) withSetup(c command, setupLetter string, fields []formField) command {
+	if q.takesModel(setupLetter) && q.model != "" {
 		c = c.with(modelField.argument(q.model))
-	} else if q.takesModel(x) {
+	} else if q.takesModel(setupLetter) {
 		c = c.withFiles("--model=", q.files[modelFile]...)
 	}
-	for _, file := range q.files[settingsSlot.forSetup(x).name] {
+	for _, file := range q.files[settingsSlot.forSetup(setupLetter).name] {
 		c.files = append(slices.Clip(c.files), file)
 		for _, m := range file.settings {
 			if q.needsRebuilding() && keys.Within(m.Key, "trace") { // see [checkedForm.rebuilding]
 				continue
 			}
 			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
-			f, hasField := q.fieldOf(x, m.Key)
+			f, hasField := q.fieldOf(setupLetter, m.Key)
 			isUntouched := q.get(f) == "" || f.required && q.get(f) == f.example
 			if !hasField || isUntouched {
 				c = c.with("--set=" + m.Key + "=" + string(m.Value))
@@ -79,10 +79,10 @@ func (q *checkedForm) withSetup(c command, x string, fields []formField) command
 		}
 	}
 	for _, f := range fields {
-		if f.name == budgetField.name && q.engines[x] == "sglang" {
+		if f.name == budgetField.name && q.engines[setupLetter] == "sglang" {
 			f.key = f.otherKey
 		}
-		c = c.with(q.arguments(f.forSetup(x))...)
+		c = c.with(q.arguments(f.forSetup(setupLetter))...)
 	}
 	return c
 }
@@ -96,8 +96,8 @@ func (q *checkedForm) withRequests(c command) command {
 }
 
 // withTraffic adds all but the servers and the kind of load to a command.
-func (q *checkedForm) withTraffic(c command, x string) command {
-	c = q.withFit(c, x)
+func (q *checkedForm) withTraffic(c command, setupLetter string) command {
+	c = q.withFit(c, setupLetter)
 	c = q.withRequests(c)
 	if q.isBatch() {
 		if hours := q.get(deadlineField); hours != "" {
@@ -137,8 +137,8 @@ func (q *checkedForm) sweep(u *setup) command {
 }
 
 // recommend returns the command that searches for a fleet which keeps some fields of a setup. It lacks the GPUs.
-func (q *checkedForm) recommend(x string, kept []formField) command {
-	c := q.withTraffic(q.server("recommend", x, kept...), x)
+func (q *checkedForm) recommend(setupLetter string, kept []formField) command {
+	c := q.withTraffic(q.server("recommend", setupLetter, kept...), setupLetter)
 	if q.isBatch() {
 		return c.with("--arrival=burst")
 	}
@@ -146,33 +146,33 @@ func (q *checkedForm) recommend(x string, kept []formField) command {
 }
 
 // explain returns the command that holds a benchmark or an engine's log against a setup.
-func (q *checkedForm) explain(x string, file upload) command {
+func (q *checkedForm) explain(setupLetter string, file upload) command {
 	fields := except(setupFields, priceField)
 	if file.kind == engineLog { // it knows its server, so the other fields are changes to try
 		fields = []formField{gpuField, workloadField}
 	}
-	c := q.server("explain", x, fields...)
+	c := q.server("explain", setupLetter, fields...)
 	if file.kind == engineLog && ofKind(c.files, engineLog) != nil {
-		c = q.withSetup(command{args: []string{"explain"}}, x, fields)
+		c = q.withSetup(command{args: []string{"explain"}}, setupLetter, fields)
 	}
 	if q.isCorrected() && ofKind(c.files, deploymentFile) == nil {
-		c = c.with(q.leftToCorrection(x)...)
+		c = c.with(q.leftToCorrection(setupLetter)...)
 	}
 	return c.withFiles("", file)
 }
 
 // leftToCorrection spells the empty fields for which a correction stands, because explain takes none.
-func (q *checkedForm) leftToCorrection(x string) (args []string) {
+func (q *checkedForm) leftToCorrection(setupLetter string) (args []string) {
 	measured := q.files[fittedFile][0]
 	add := func(applies bool, f formField, value string) {
 		if applies && q.get(f) == "" {
 			args = append(args, f.argument(value))
 		}
 	}
-	add(true, gpuField.forSetup(x), measured.gpu)
-	add(!q.described(x) && q.files[modelFile] == nil, modelField, measured.model)
-	add(!q.described(x), tpField.forSetup(x), strconv.Itoa(max(1, measured.server.TensorParallel)))
-	add(!q.described(x), engineField.forSetup(x), measured.server.Backend)
+	add(true, gpuField.forSetup(setupLetter), measured.gpu)
+	add(!q.described(setupLetter) && q.files[modelFile] == nil, modelField, measured.model)
+	add(!q.described(setupLetter), tpField.forSetup(setupLetter), strconv.Itoa(max(1, measured.server.TensorParallel)))
+	add(!q.described(setupLetter), engineField.forSetup(setupLetter), measured.server.Backend)
 	return args
 }
 

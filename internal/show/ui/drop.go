@@ -52,12 +52,12 @@ func (d *drop) isMissing(id string) bool {
 
 // freeSetup returns the setup that waits for a file. Or else it is the first, unless that has a server already.
 func (d *drop) freeSetup() string {
-	inputs := func(x string) []string {
-		return slices.Concat(d.ids(serverSlot.forSetup(x)), d.ids(settingsSlot.forSetup(x)))
+	inputs := func(setupLetter string) []string {
+		return slices.Concat(d.ids(serverSlot.forSetup(setupLetter)), d.ids(settingsSlot.forSetup(setupLetter)))
 	}
-	for _, x := range d.letters() {
-		if slices.ContainsFunc(inputs(x), d.isMissing) {
-			return x
+	for _, setupLetter := range d.letters() {
+		if slices.ContainsFunc(inputs(setupLetter), d.isMissing) {
+			return setupLetter
 		}
 	}
 	if first := letters[0]; d.line(first) == "" && len(inputs(first)) == 0 {
@@ -150,26 +150,26 @@ func (d *drop) yieldTo(correction upload) {
 		return
 	}
 	d.clearExamples(modelField)
-	for _, x := range d.letters() {
-		d.clearExamples(tpField.forSetup(x), instancesField.forSetup(x))
+	for _, setupLetter := range d.letters() {
+		d.clearExamples(tpField.forSetup(setupLetter), instancesField.forSetup(setupLetter))
 		if gpuNamed(correction.gpu) != gpuField.example {
-			d.clearExamples(gpuField.forSetup(x), priceField.forSetup(x))
+			d.clearExamples(gpuField.forSetup(setupLetter), priceField.forSetup(setupLetter))
 		}
 	}
 }
 
 // clearSetup makes room for the first file of a server, unless the setup waits for it. The user's GPU and price stay.
 func (d *drop) clearSetup(to slot) {
-	x := d.letter
-	hasBegun := slices.Contains(d.filled, serverSlot.forSetup(x).name) || slices.Contains(d.filled, settingsSlot.forSetup(x).name)
+	setupLetter := d.letter
+	hasBegun := slices.Contains(d.filled, serverSlot.forSetup(setupLetter).name) || slices.Contains(d.filled, settingsSlot.forSetup(setupLetter).name)
 	if hasBegun || slices.ContainsFunc(d.ids(to), d.isMissing) {
 		return
 	}
 	for _, f := range slices.Concat(setupFields, sourceFields) {
 		if f.name == gpuField.name || f.name == priceField.name {
-			d.clearExamples(f.forSetup(x))
+			d.clearExamples(f.forSetup(setupLetter))
 		} else {
-			d.set(f.forSetup(x), "")
+			d.set(f.forSetup(setupLetter), "")
 		}
 	}
 }

@@ -20,14 +20,14 @@ import (
 const fittedName = "fitted.json" // in the commands that are shown
 
 // usesFit reports whether there is a fitted model, and a setup takes it.
-func (q *checkedForm) usesFit(x string) bool {
-	return q.files[fittedFile] != nil && q.get(unfittedField.forSetup(x)) == ""
+func (q *checkedForm) usesFit(setupLetter string) bool {
+	return q.files[fittedFile] != nil && q.get(unfittedField.forSetup(setupLetter)) == ""
 }
 
 // withFit adds the fitted model. A setup that does without it still serves the model that it names.
-func (q *checkedForm) withFit(c command, x string) command {
-	lacksModel := q.takesModel(x) && q.model == "" && q.files[modelFile] == nil
-	if q.usesFit(x) {
+func (q *checkedForm) withFit(c command, setupLetter string) command {
+	lacksModel := q.takesModel(setupLetter) && q.model == "" && q.files[modelFile] == nil
+	if q.usesFit(setupLetter) {
 		return c.withFiles("--fitted=", q.files[fittedFile]...)
 	} else if lacksModel && q.isCorrected() {
 		return c.with(modelField.argument(q.files[fittedFile][0].model))
@@ -39,12 +39,12 @@ func (q *checkedForm) withFit(c command, x string) command {
 // fault of one machine, so it is not carried to other GPUs.
 func (v formValues) scopeOf(fitted upload) formValues {
 	scope := formValues{}
-	for _, x := range v.letters() {
-		scope.set(unfittedField.forSetup(x), "")
-		gpu, measured := gpuNamed(v.get(gpuField.forSetup(x))), gpuNamed(fitted.gpu)
+	for _, setupLetter := range v.letters() {
+		scope.set(unfittedField.forSetup(setupLetter), "")
+		gpu, measured := gpuNamed(v.get(gpuField.forSetup(setupLetter))), gpuNamed(fitted.gpu)
 		isOther := gpu != "" && measured != "" && gpu != measured
 		if fitted.isDoubted && isOther {
-			scope.set(unfittedField.forSetup(x), "on")
+			scope.set(unfittedField.forSetup(setupLetter), "on")
 		}
 	}
 	return scope
@@ -53,15 +53,15 @@ func (v formValues) scopeOf(fitted upload) formValues {
 // offerFit fits the first setup to benchmarks, and returns the panel that gives the cards that correction.
 func (s *Server) offerFit(ctx context.Context, q *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
 	const title = "The predictions below do not use your measurement yet"
-	x := letters[0]
-	c := q.server("fit", x, except(setupFields, priceField)...).withFiles("", benchmarks...)
+	setupLetter := letters[0]
+	c := q.server("fit", setupLetter, except(setupFields, priceField)...).withFiles("", benchmarks...)
 	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(c.key())))
 	file, isKept := s.uploads.get(id)
 	if !isKept {
 		var err error
 		file, err = s.fit(ctx, c)
 		if err != nil {
-			return banner(title, q.failure(x, asRefusal(err)), nil, *file.origin)
+			return banner(title, q.renderCommandError(setupLetter, asRefusal(err)), nil, *file.origin)
 		}
 		s.uploads.put(id, file, leastUploadBytes)
 	}

@@ -34,8 +34,8 @@ func (s *Server) fleet(ctx context.Context, q *checkedForm, send func(domUpdates
 	send(domUpdates{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
 		g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))})})
 	var cards []*setup
-	for _, x := range q.letters() {
-		cards = append(cards, s.simulated(ctx, q, x))
+	for _, setupLetter := range q.letters() {
+		cards = append(cards, s.simulated(ctx, q, setupLetter))
 	}
 	if ctx.Err() != nil {
 		return
@@ -67,7 +67,7 @@ func (s *Server) fleet(ctx context.Context, q *checkedForm, send func(domUpdates
 
 // neededToSearch returns an empty field without which no fleet is the cheapest, and the reason.
 func (q *checkedForm) neededToSearch(cards []*setup) (f formField, why string) {
-	hasSettings := func(x string) bool { return q.files[settingsSlot.forSetup(x).name] != nil } // which may bound the whole time
+	hasSettings := func(setupLetter string) bool { return q.files[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
 	if !q.isBatch() && q.get(ttftField) == "" && !slices.ContainsFunc(q.letters(), hasSettings) {
 		return ttftField, "Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
@@ -128,10 +128,10 @@ func (o *outcome) scope() string {
 			text += " For " + strings.ToUpper(u.letter) + ", however, it " + o.routerScope(u) + "."
 		}
 	}
-	for _, x := range o.skipped {
-		text += " Setup " + x + " needed no search, because one of its GPUs costs more than this fleet."
+	for _, setupLetter := range o.skipped {
+		text += " Setup " + setupLetter + " needed no search, because one of its GPUs costs more than this fleet."
 	}
-	if slices.ContainsFunc(o.letters(), func(x string) bool { return o.get(cacheSizeField.forSetup(x)) != "" }) {
+	if slices.ContainsFunc(o.letters(), func(setupLetter string) bool { return o.get(cacheSizeField.forSetup(setupLetter)) != "" }) {
 		text += " Your KV cache size applies only to its own layout; that of other layouts is estimated."
 	}
 	return text
@@ -203,7 +203,7 @@ func (s *Server) cheapest(o *outcome) g.Node {
 	if i := slices.IndexFunc(o.winners, func(w *winner) bool { return w.setup == best }); i >= 0 {
 		w := o.winners[i]
 		content = append(content, paragraph(o.namedFields(w.search.letter).inOwnWords(w.detail(), advice.Advice{})),
-			o.weighty(w.search.letter, w.search.found.Findings))
+			o.renderCautions(w.search.letter, w.search.found.Findings))
 		if same < 0 {
 			actions = g.Group{o.use("Use this fleet", w.card, h.Class("primary"))}
 			commands = append(commands, w.asked.sweep(w.setup))
@@ -219,7 +219,7 @@ func (o *outcome) setbacks() (nodes g.Group) {
 		r := &one.found
 		subject := "A search for setup " + strings.ToUpper(one.letter)
 		if one.err != nil {
-			nodes = append(nodes, paragraph(subject+" gave no answer."), o.failure(one.letter, asRefusal(one.err)))
+			nodes = append(nodes, paragraph(subject+" gave no answer."), o.renderCommandError(one.letter, asRefusal(one.err)))
 		} else if !one.hasWinner() {
 			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node {
 				return paragraph(o.namedFields(one.letter).inOwnWords(e.Reason, e.Advice))
@@ -227,12 +227,12 @@ func (o *outcome) setbacks() (nodes g.Group) {
 			if closest := cmp.Or(r.Closest, r.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")
 			}
-			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, r.Search.MaxGPUs)), why, o.weighty(one.letter, r.Findings))
+			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, r.Search.MaxGPUs)), why, o.renderCautions(one.letter, r.Findings))
 		}
 	}
 	for _, w := range o.winners {
 		if !w.meets() {
-			nodes = append(nodes, paragraph("A search found "+w.search.found.Best.System+", but a simulation of that setup does not confirm that it can "+o.goal()+"."), o.weighty(w.search.letter, w.voids))
+			nodes = append(nodes, paragraph("A search found "+w.search.found.Best.System+", but a simulation of that setup does not confirm that it can "+o.goal()+"."), o.renderCautions(w.search.letter, w.voids))
 		}
 		if w.refusal != nil {
 			nodes = append(nodes, problem(o.errorText(w.search.letter, w.refusal)))
@@ -300,9 +300,9 @@ func (s *Server) otherRouter(o *outcome, one *search, answer float64) (offer g.N
 
 // use returns the button that puts a fleet into a free card, or else into the last.
 func (q *checkedForm) use(text string, card formValues, attributes ...g.Node) g.Node {
-	x := q.nextLetter()
-	if slices.Contains(q.letters(), x) {
-		text += " in place of " + strings.ToUpper(x)
+	setupLetter := q.nextLetter()
+	if slices.Contains(q.letters(), setupLetter) {
+		text += " in place of " + strings.ToUpper(setupLetter)
 	}
-	return setter(text, url.Values(card), h.Data("card", x), g.Group(attributes))
+	return setter(text, url.Values(card), h.Data("card", setupLetter), g.Group(attributes))
 }

@@ -86,50 +86,50 @@ func (f form) when(one formField) g.Node {
 	return g.Group{h.Data("when", strings.Join(kinds, " ")), g.If(!includes(f.trafficFields(), one), h.Hidden(""))}
 }
 
-func (f form) card(x string) g.Node {
-	name := "Setup " + strings.ToUpper(x)
-	return h.FieldSet(h.Class("setup "+x), h.Name(x), h.Aria("label", name), g.If(!slices.Contains(f.letters(), x), h.Disabled()),
+func (f form) card(setupLetter string) g.Node {
+	name := "Setup " + strings.ToUpper(setupLetter)
+	return h.FieldSet(h.Class("setup "+setupLetter), h.Name(setupLetter), h.Aria("label", name), g.If(!slices.Contains(f.letters(), setupLetter), h.Disabled()),
 		h.Div(h.Class("controls"),
-			h.Div(h.Class("top"), chip(x), f.gpu(x),
-				g.If(x != letters[0], button("×", h.Class("remove"), h.Aria("label", "Remove "+name)))),
-			serverSlot.forSetup(x).place(), settingsSlot.forSetup(x).place(), h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(x).name)),
-			f.grid(slices.Insert(slices.Clone(mainFields), 2, routerField), x),
+			h.Div(h.Class("top"), chip(setupLetter), f.gpu(setupLetter),
+				g.If(setupLetter != letters[0], button("×", h.Class("remove"), h.Aria("label", "Remove "+name)))),
+			serverSlot.forSetup(setupLetter).place(), settingsSlot.forSetup(setupLetter).place(), h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(setupLetter).name)),
+			f.grid(slices.Insert(slices.Clone(mainFields), 2, routerField), setupLetter),
 			h.Div(h.Class("folds"),
-				h.Details(h.Summary(g.Text("More settings")), f.grid(moreFields, x), h.Div(h.Class("lined"), f.control(workloadField, x))),
+				h.Details(h.Summary(g.Text("More settings")), f.grid(moreFields, setupLetter), h.Div(h.Class("lined"), f.control(workloadField, setupLetter))),
 				h.Details(h.Summary(g.Text(lineField.label)),
-					h.Textarea(h.Name(lineField.forSetup(x).name), h.Rows("3"), h.Aria("label", lineField.label), h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …")))),
+					h.Textarea(h.Name(lineField.forSetup(setupLetter).name), h.Rows("3"), h.Aria("label", lineField.label), h.Placeholder("vllm serve Qwen/Qwen3-32B -tp 2 …")))),
 			h.Div(h.Class("lined"), hint("Grey values come from the launch line or the files, or else are defaults of the version shown. A value that you enter overrides them."),
-				h.Label(h.Class("tick"), h.Input(h.Type("checkbox"), h.Name(renameField.forSetup(x).name)), g.Text(renameField.label))),
-			h.Label(h.Class("tick unfitted"), h.Input(h.Type("checkbox"), h.Name(unfittedField.forSetup(x).name)), g.Text(unfittedField.label))),
-		h.Div(h.ID("result-"+x), h.Class("result")))
+				h.Label(h.Class("tick"), h.Input(h.Type("checkbox"), h.Name(renameField.forSetup(setupLetter).name)), g.Text(renameField.label))),
+			h.Label(h.Class("tick unfitted"), h.Input(h.Type("checkbox"), h.Name(unfittedField.forSetup(setupLetter).name)), g.Text(unfittedField.label))),
+		h.Div(h.ID("result-"+setupLetter), h.Class("result")))
 }
 
 // gpu draws a field for any name of a GPU, and beside it the list of all.
-func (f form) gpu(x string) g.Node {
-	one := gpuField.forSetup(x)
+func (f form) gpu(setupLetter string) g.Node {
+	one := gpuField.forSetup(setupLetter)
 	return g.Group{
 		h.Input(h.Name(one.name), h.Aria("label", one.label), h.Value(f.get(one)), h.Data("example", one.example)),
 		h.Select(h.Data("fills", one.name), h.Aria("label", "All GPUs"), menu(slices.Concat([]option{{text: "All GPUs"}}, f.catalogue.options(one)), "")),
 	}
 }
 
-func (f form) grid(fields []formField, x string) g.Node {
-	return h.Div(h.Class("fields"), g.Map(fields, func(one formField) g.Node { return f.control(one, x) }))
+func (f form) grid(fields []formField, setupLetter string) g.Node {
+	return h.Div(h.Class("fields"), g.Map(fields, func(one formField) g.Node { return f.control(one, setupLetter) }))
 }
 
-// control draws a field, which belongs to the setup x unless that is "".
-func (f form) control(one formField, x string) g.Node {
+// control draws a field, which belongs to a setup unless setupLetter is "".
+func (f form) control(one formField, setupLetter string) g.Node {
 	options := f.catalogue.options(one)
-	isOfTraffic := x == "" && one.key != gpuField.key && one.key != priceField.key
-	if x != "" {
-		one = one.forSetup(x)
+	isOfTraffic := setupLetter == "" && one.key != gpuField.key && one.key != priceField.key
+	if setupLetter != "" {
+		one = one.forSetup(setupLetter)
 	}
 	value := f.get(one)
 	common := g.Group{h.Name(one.name), g.If(one.example != "", h.Data("example", one.example)), g.If(one.column != "", h.ID(one.name))}
 	empty := cmp.Or(map[string]string{"%": "0"}[one.suffix], "none")
 	input := h.Input(common, h.Value(value), g.If(one.form == nil, g.Attr("inputmode", "decimal")), g.If(!one.required, h.Placeholder(empty)))
 	if options != nil {
-		if x != "" && options[0].value == "" { // the script labels it with the value in use, which the menu also offers
+		if setupLetter != "" && options[0].value == "" { // the script labels it with the value in use, which the menu also offers
 			options[0].group = "If not set"
 		}
 		input = h.Select(common, menu(options, value))

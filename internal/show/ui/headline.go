@@ -119,8 +119,8 @@ func priceText(usdPerHour *float64, job *study.Job) string {
 }
 
 // modelOf returns the user's name for the model of a setup. The program gives all models of one shape the same.
-func (q *checkedForm) modelOf(x, simulated string) string {
-	if q.takesModel(x) {
+func (q *checkedForm) modelOf(setupLetter, simulated string) string {
+	if q.takesModel(setupLetter) {
 		return cmp.Or(q.model, simulated)
 	}
 	return simulated

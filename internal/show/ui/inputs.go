@@ -40,8 +40,8 @@ func (s slot) forSetup(letter string) slot {
 
 func (v formValues) slots() []slot {
 	all := []slot{logSlot, benchmarkSlot, fittedSlot, modelSlot}
-	for _, x := range v.letters() {
-		all = append(all, serverSlot.forSetup(x), settingsSlot.forSetup(x))
+	for _, setupLetter := range v.letters() {
+		all = append(all, serverSlot.forSetup(setupLetter), settingsSlot.forSetup(setupLetter))
 	}
 	return all
 }
@@ -51,8 +51,8 @@ func (v formValues) ids(s slot) []string {
 }
 
 // described reports whether a setup has a launch line or the files of a server.
-func (v formValues) described(x string) bool {
-	return v.line(x) != "" || len(v.ids(serverSlot.forSetup(x))) > 0
+func (v formValues) described(setupLetter string) bool {
+	return v.line(setupLetter) != "" || len(v.ids(serverSlot.forSetup(setupLetter))) > 0
 }
 
 // ask returns the refusal of a form that lacks an input.
@@ -77,19 +77,19 @@ func (s *Server) readFiles(q *checkedForm) *commandError {
 			return refuse("", "%s and %s cannot be used together. Remove one.", files[0].name, files[1].name)
 		}
 	}
-	for _, x := range q.letters() {
-		if q.lacksLine(x) {
-			return ask(lineField.forSetup(x).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(x))
+	for _, setupLetter := range q.letters() {
+		if q.lacksLine(setupLetter) {
+			return ask(lineField.forSetup(setupLetter).name, "This link needs the launch line of setup %s, which is not here. Paste it again, or remove it.", strings.ToUpper(setupLetter))
 		}
-		if files := q.files[serverSlot.forSetup(x).name]; files != nil && q.line(x) != "" {
-			return refuse(lineField.forSetup(x).name, "%s and a launch line both describe setup %s. Remove one.", files[0].name, strings.ToUpper(x))
+		if files := q.files[serverSlot.forSetup(setupLetter).name]; files != nil && q.line(setupLetter) != "" {
+			return refuse(lineField.forSetup(setupLetter).name, "%s and a launch line both describe setup %s. Remove one.", files[0].name, strings.ToUpper(setupLetter))
 		}
 	}
 	return nil
 }
 
-func (v formValues) lacksLine(x string) bool {
-	return v.get(lineIDField.forSetup(x)) != "" && v.line(x) == ""
+func (v formValues) lacksLine(setupLetter string) bool {
+	return v.get(lineIDField.forSetup(setupLetter)) != "" && v.line(setupLetter) == ""
 }
 
 // describing returns those of a setup's files that describe its server. An engine's log does so only if it is the
@@ -118,8 +118,8 @@ func (s *Server) inputs(v formValues) domUpdates {
 		}
 		p["file-"+one.name] = chips
 	}
-	for _, x := range lists.Filter(v.letters(), v.lacksLine) {
-		p["file-"+serverSlot.forSetup(x).name] = fileChip(lineField.label, "", url.Values{lineIDField.forSetup(x).name: {""}})
+	for _, setupLetter := range lists.Filter(v.letters(), v.lacksLine) {
+		p["file-"+serverSlot.forSetup(setupLetter).name] = fileChip(lineField.label, "", url.Values{lineIDField.forSetup(setupLetter).name: {""}})
 	}
 	for _, f := range columnFields {
 		p[f.name] = menu(slices.Concat(f.options, listed(columns...)), v.get(f))
@@ -132,8 +132,8 @@ func (v formValues) without(one slot, id string) url.Values {
 	rest := slices.DeleteFunc(v.ids(one), func(other string) bool { return other == id })
 	set := url.Values{one.name: {strings.Join(rest, ",")}}
 	if one.name == modelSlot.name && len(rest) == 0 { // or the example would take its place
-		for _, x := range v.letters() {
-			set.Set(renameField.forSetup(x).name, "")
+		for _, setupLetter := range v.letters() {
+			set.Set(renameField.forSetup(setupLetter).name, "")
 		}
 	}
 	if one.name != logSlot.name || len(rest) > 0 {

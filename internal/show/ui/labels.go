@@ -27,12 +27,12 @@ var (
 )
 
 // namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
-func (v formValues) namedFields(x string) fieldsByName {
+func (v formValues) namedFields(setupLetter string) fieldsByName {
 	fields := fieldsByName{"--" + v.axis(): v.loadField(), "--vary " + v.axis(): v.loadField()}
-	for _, f := range append(v.fieldsOf(x), lineField) {
+	for _, f := range append(v.fieldsOf(setupLetter), lineField) {
 		fields[f.key] = f
 		fields[f.otherKey] = f
-		if !f.isEngineFlag() || !v.described(x) {
+		if !f.isEngineFlag() || !v.described(setupLetter) {
 			fields[human.Join(" ", "--"+f.flag, f.column)] = f
 		}
 	}

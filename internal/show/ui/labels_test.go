@@ -41,7 +41,7 @@ func TestARefusedTrialLosesItsAdvice(t *testing.T) {
 	point := &study.Point{Reason: "--vary rate is too high. Add --rows plain. Lower it", ReasonAdvice: advice.On("", "Add --rows plain")}
 
 	var html strings.Builder
-	check(t, (&checkedForm{}).refusedTrial("a", point).Render(&html))
+	check(t, (&checkedForm{}).renderRefusedTrial("a", point).Render(&html))
 	wantIn(t, html.String(), "“Your peak load” is too high. Lower it")
 }
 

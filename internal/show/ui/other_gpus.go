@@ -27,12 +27,12 @@ func (v formValues) others() []otherGPU {
 	return lists.Filter(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
 }
 
-// onGPU returns the question with a setup moved to another GPU type, to which a correction in doubt is not carried.
-func (q *checkedForm) onGPU(x, gpu string) *checkedForm {
-	moved := q.unsearched(x)
-	moved.set(gpuField.forSetup(x), gpu)
-	if q.usesFit(x) {
-		moved.set(unfittedField.forSetup(x), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.forSetup(x)))
+// onGPU returns the form with a setup moved to another GPU type, to which a correction in doubt is not carried.
+func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
+	moved := q.unsearched(setupLetter)
+	moved.set(gpuField.forSetup(setupLetter), gpu)
+	if q.usesFit(setupLetter) {
+		moved.set(unfittedField.forSetup(setupLetter), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.forSetup(setupLetter)))
 	}
 	return moved
 }

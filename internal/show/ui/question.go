@@ -28,20 +28,22 @@ func (v formValues) set(f formField, value string) { v[f.name] = []string{value}
 
 // letters returns those of the setups. Without any, there is the first.
 func (v formValues) letters() []string {
-	return slices.DeleteFunc(slices.Clone(letters), func(x string) bool { return x != letters[0] && v[gpuField.forSetup(x).name] == nil })
+	return slices.DeleteFunc(slices.Clone(letters), func(setupLetter string) bool {
+		return setupLetter != letters[0] && v[gpuField.forSetup(setupLetter).name] == nil
+	})
 }
 
 // nextLetter returns that of a free card, or else of the last.
 func (v formValues) nextLetter() string {
-	free := lists.Filter(letters, func(x string) bool { return !slices.Contains(v.letters(), x) })
+	free := lists.Filter(letters, func(setupLetter string) bool { return !slices.Contains(v.letters(), setupLetter) })
 	return append(free, letters[len(letters)-1])[0]
 }
 
-func (v formValues) line(x string) string { return v.get(lineField.forSetup(x)) }
+func (v formValues) line(setupLetter string) string { return v.get(lineField.forSetup(setupLetter)) }
 
 // takesModel reports whether a setup serves the model under "Model".
-func (v formValues) takesModel(x string) bool {
-	return !v.described(x) || v.get(renameField.forSetup(x)) != ""
+func (v formValues) takesModel(setupLetter string) bool {
+	return !v.described(setupLetter) || v.get(renameField.forSetup(setupLetter)) != ""
 }
 
 func (v formValues) hasLog() bool { return len(v.ids(logSlot)) > 0 }
@@ -100,17 +102,17 @@ func (v formValues) trafficFields() []formField {
 }
 
 // fieldsOf returns the fields that bear on a setup.
-func (v formValues) fieldsOf(x string) []formField {
+func (v formValues) fieldsOf(setupLetter string) []formField {
 	fields := append(v.trafficFields(), modelField)
 	for _, f := range setupFields {
-		fields = append(fields, f.forSetup(x))
+		fields = append(fields, f.forSetup(setupLetter))
 	}
 	return fields
 }
 
 // fieldOf returns the field that sets a key for a setup.
-func (v formValues) fieldOf(x, key string) (f formField, ok bool) {
-	for _, f := range v.fieldsOf(x) {
+func (v formValues) fieldOf(setupLetter, key string) (f formField, ok bool) {
+	for _, f := range v.fieldsOf(setupLetter) {
 		if f.sets(key) {
 			return f, true
 		}
@@ -138,12 +140,12 @@ func (s *Server) read(ctx context.Context, v formValues) (*checkedForm, *command
 			return nil, r
 		}
 	}
-	for _, x := range q.letters() {
-		mayNameGPU := q.isCorrected() && q.usesFit(x) || q.isDeployed(x)
-		if q.get(gpuField.forSetup(x)) == "" && !mayNameGPU {
-			return nil, ask(gpuField.forSetup(x).name, "Which GPU does setup %s have?", strings.ToUpper(x))
+	for _, setupLetter := range q.letters() {
+		mayNameGPU := q.isCorrected() && q.usesFit(setupLetter) || q.isDeployed(setupLetter)
+		if q.get(gpuField.forSetup(setupLetter)) == "" && !mayNameGPU {
+			return nil, ask(gpuField.forSetup(setupLetter).name, "Which GPU does setup %s have?", strings.ToUpper(setupLetter))
 		}
-		s.readEngine(ctx, q, x)
+		s.readEngine(ctx, q, setupLetter)
 	}
 	return q, nil
 }
@@ -155,10 +157,10 @@ func (q *checkedForm) isCorrected() bool {
 
 // leavesLayout reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
 // size is given, has a layout of its own.
-func (q *checkedForm) leavesLayout(x string) bool {
-	isStated := q.get(tpField.forSetup(x)) != "" || q.described(x) || q.files[settingsSlot.forSetup(x).name] != nil
-	isMeasured := x == letters[0] && (q.files[benchmarkFile] != nil || q.needsRebuilding())
-	hasOwnFigures := q.isCorrected() && q.usesFit(x) || q.get(cacheSizeField.forSetup(x)) != ""
+func (q *checkedForm) leavesLayout(setupLetter string) bool {
+	isStated := q.get(tpField.forSetup(setupLetter)) != "" || q.described(setupLetter) || q.files[settingsSlot.forSetup(setupLetter).name] != nil
+	isMeasured := setupLetter == letters[0] && (q.files[benchmarkFile] != nil || q.needsRebuilding())
+	hasOwnFigures := q.isCorrected() && q.usesFit(setupLetter) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
 	return !isStated && !isMeasured && !hasOwnFigures
 }
 
@@ -168,12 +170,12 @@ func (s *Server) readFields(q *checkedForm) *commandError {
 	for _, one := range q.slots() {
 		delete(unread, one.name)
 	}
-	for _, x := range q.letters() {
+	for _, setupLetter := range q.letters() {
 		for _, f := range sourceFields {
-			delete(unread, f.forSetup(x).name)
+			delete(unread, f.forSetup(setupLetter).name)
 		}
-		hasServer := q.isCorrected() || q.files[serverSlot.forSetup(x).name] != nil
-		for _, f := range q.fieldsOf(x) {
+		hasServer := q.isCorrected() || q.files[serverSlot.forSetup(setupLetter).name] != nil
+		for _, f := range q.fieldsOf(setupLetter) {
 			delete(unread, f.name)
 			// A field that is missing must not fall back on its example if a file describes the same thing.
 			_, isOfSetup := setupField(f.key)
@@ -309,20 +311,20 @@ func (s *Server) readModel(q *checkedForm) *commandError {
 
 // readEngine lets a version choose its engine. The key of a token budget depends on the engine, so if only another
 // input names that, a run of one request tells it.
-func (s *Server) readEngine(ctx context.Context, q *checkedForm, x string) {
-	ofVersion, _, _ := strings.Cut(q.get(versionField.forSetup(x)), "-")
-	q.engines[x] = cmp.Or(q.get(engineField.forSetup(x)), ofVersion)
-	q.set(engineField.forSetup(x), q.engines[x])
-	if q.engines[x] != "" || q.get(budgetField.forSetup(x)) == "" {
+func (s *Server) readEngine(ctx context.Context, q *checkedForm, setupLetter string) {
+	ofVersion, _, _ := strings.Cut(q.get(versionField.forSetup(setupLetter)), "-")
+	q.engines[setupLetter] = cmp.Or(q.get(engineField.forSetup(setupLetter)), ofVersion)
+	q.set(engineField.forSetup(setupLetter), q.engines[setupLetter])
+	if q.engines[setupLetter] != "" || q.get(budgetField.forSetup(setupLetter)) == "" {
 		return
 	}
-	if mayNameEngine := q.described(x) || q.isCorrected(); !mayNameEngine {
+	if mayNameEngine := q.described(setupLetter) || q.isCorrected(); !mayNameEngine {
 		return
 	}
 	var run struct{ Deployments []metrics.Deployment }
-	c := q.withFit(q.server("simulate", x, except(setupFields, budgetField)...), x)
+	c := q.withFit(q.server("simulate", setupLetter, except(setupFields, budgetField)...), setupLetter)
 	_ = s.program.ask(ctx, c.with("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
 	for _, d := range run.Deployments {
-		q.engines[x] = d.Engine
+		q.engines[setupLetter] = d.Engine
 	}
 }

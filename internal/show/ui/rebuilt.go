@@ -33,11 +33,11 @@ func (r *commandError) needsMatch() bool {
 }
 
 // today returns the setup that stands for the servers which counted the traffic, and the fields that describe those.
-func (q *checkedForm) today() (x string, fields []formField) {
+func (q *checkedForm) today() (setupLetter string, fields []formField) {
 	isTraffic := func(id string) bool { return slices.Contains(q.ids(logSlot), id) }
-	for _, x := range q.letters() {
-		if slices.ContainsFunc(q.ids(serverSlot.forSetup(x)), isTraffic) { // the other fields are changes to try
-			return x, []formField{gpuField, workloadField}
+	for _, setupLetter := range q.letters() {
+		if slices.ContainsFunc(q.ids(serverSlot.forSetup(setupLetter)), isTraffic) { // the other fields are changes to try
+			return setupLetter, []formField{gpuField, workloadField}
 		}
 	}
 	return letters[0], except(setupFields, priceField, instancesField)
@@ -45,8 +45,8 @@ func (q *checkedForm) today() (x string, fields []formField) {
 
 // rebuilding adds the logs to a simulation, with all that says how to read them. The limit does not cut the kept file.
 func (q *checkedForm) rebuilding(c command) command {
-	for _, x := range q.letters() {
-		for _, file := range q.files[settingsSlot.forSetup(x).name] {
+	for _, setupLetter := range q.letters() {
+		for _, file := range q.files[settingsSlot.forSetup(setupLetter).name] {
 			for _, m := range file.settings {
 				if keys.Within(m.Key, "trace") {
 					c = c.with("--set=" + m.Key + "=" + string(m.Value))
@@ -57,11 +57,11 @@ func (q *checkedForm) rebuilding(c command) command {
 	return q.withRequests(c).with("--limit=1")
 }
 
-// rebuild gives a question its traffic. If today's server cannot run, its card says why, and the traffic is unchecked.
+// rebuild gives a form its traffic. If today's server cannot run, its card says why, and the traffic is unchecked.
 func (s *Server) rebuild(ctx context.Context, q *checkedForm) *commandError {
-	x, fields := q.today()
-	t, err := s.keepTraffic(ctx, q.rebuilding(q.withFit(q.server("simulate", x, fields...), x)))
-	t.today = x
+	setupLetter, fields := q.today()
+	t, err := s.keepTraffic(ctx, q.rebuilding(q.withFit(q.server("simulate", setupLetter, fields...), setupLetter)))
+	t.today = setupLetter
 	if err != nil {
 		t, err = s.keepTraffic(ctx, q.rebuilding(command{args: []string{"simulate"}}))
 	}
@@ -71,9 +71,9 @@ func (s *Server) rebuild(ctx context.Context, q *checkedForm) *commandError {
 	}
 	r := asRefusal(err)
 	if r.needsMatch() {
-		return ask(matchField.name, "%s", q.errorText(x, r))
+		return ask(matchField.name, "%s", q.errorText(setupLetter, r))
 	}
-	return refuse("", "%s", q.errorText(x, r))
+	return refuse("", "%s", q.errorText(setupLetter, r))
 }
 
 func (s *Server) keepTraffic(ctx context.Context, c command) (rebuiltTraffic, error) {

@@ -64,7 +64,7 @@ func TestAllCardsAndSearchesReadTrafficThatIsRebuiltOnce(t *testing.T) {
 
 func TestTodaysServerIsTheOneThatWroteTheLog(t *testing.T) {
 	q := checkedForm{formValues: formValues{"log": {"id"}, "b.gpu": {"l4"}, "b.files": {"id"}}}
-	if x, fields := q.today(); x != "b" || includes(fields, contextField) {
-		t.Errorf("setup %s with %v", x, fields)
+	if setupLetter, fields := q.today(); setupLetter != "b" || includes(fields, contextField) {
+		t.Errorf("setup %s with %v", setupLetter, fields)
 	}
 }

@@ -77,12 +77,12 @@ func (q *checkedForm) prices(setups []*setup) map[string]string {
 	return prices
 }
 
-// unsearched returns the question without the pools that an earlier search has given a setup.
-func (q *checkedForm) unsearched(x string) *checkedForm {
+// unsearched returns the form without the pools that an earlier search has given a setup.
+func (q *checkedForm) unsearched(setupLetter string) *checkedForm {
 	plain := *q
 	plain.formValues = maps.Clone(q.formValues)
 	plain.files = maps.Clone(q.files)
-	name := settingsSlot.forSetup(x).name
+	name := settingsSlot.forSetup(setupLetter).name
 	for _, file := range ofKind(q.files[name], fleetSettings) {
 		file.settings = lists.Filter(file.settings, func(m study.Member) bool {
 			return !keys.Within(m.Key, "cluster.prefill") && !keys.Within(m.Key, "cluster.decode")
@@ -93,39 +93,39 @@ func (q *checkedForm) unsearched(x string) *checkedForm {
 }
 
 // isDeployed reports whether a setup has a compose file or a manifest.
-func (q *checkedForm) isDeployed(x string) bool {
-	return ofKind(q.files[serverSlot.forSetup(x).name], deploymentFile) != nil
+func (q *checkedForm) isDeployed(setupLetter string) bool {
+	return ofKind(q.files[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
 }
 
 // searches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
 // has the other GPU types.
 func (q *checkedForm) searches(setups []*setup) (all []*search) {
 	for _, u := range setups {
-		x := u.letter
-		from := q.unsearched(x)
+		setupLetter := u.letter
+		from := q.unsearched(setupLetter)
 		add := func(from *checkedForm, gpu string, kept []formField, args ...string) {
-			if q.isDeployed(x) { // or the router of the files would stay
+			if q.isDeployed(setupLetter) { // or the router of the files would stay
 				kept = append(slices.Clip(kept), routerField)
 			}
-			base := from.recommend(x, kept).with(args...)
+			base := from.recommend(setupLetter, kept).with(args...)
 			i := slices.IndexFunc(all, func(other *search) bool { return other.base.key() == base.key() })
 			if i < 0 {
-				all = append(all, &search{from: from, letter: x, kept: kept, base: base, gpus: []string{gpu}, prices: q.prices(setups)})
+				all = append(all, &search{from: from, letter: setupLetter, kept: kept, base: base, gpus: []string{gpu}, prices: q.prices(setups)})
 			} else if !slices.Contains(all[i].gpus, gpu) {
 				all[i].gpus = append(all[i].gpus, gpu)
 			}
 		}
-		if q.get(cacheSizeField.forSetup(x)) == "" || len(u.deployments) == 0 {
+		if q.get(cacheSizeField.forSetup(setupLetter)) == "" || len(u.deployments) == 0 {
 			add(from, u.gpu(q), keptFields)
 		} else {
 			tp := strconv.Itoa(u.deployments[0].TensorParallel)
-			from.set(tpField.forSetup(x), tp)
+			from.set(tpField.forSetup(setupLetter), tp)
 			add(from, u.gpu(q), slices.Concat(keptFields, measuredFields))
 			others := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
 			add(from, u.gpu(q), keptFields, "--vary=tp="+strings.Join(others, ","))
 		}
 		for _, other := range q.others() {
-			add(q.onGPU(x, q.get(other.gpu)), q.get(other.gpu), keptFields)
+			add(q.onGPU(setupLetter, q.get(other.gpu)), q.get(other.gpu), keptFields)
 		}
 	}
 	return all
@@ -151,16 +151,16 @@ func (one *search) hasWinner() bool {
 // cardOf returns the fields of the next card with a fleet of a search.
 func (s *Server) cardOf(one *search, fleet *study.Fleet) formValues {
 	q := one.from
-	x := q.nextLetter()
+	setupLetter := q.nextLetter()
 	v := formValues{}
 	for _, f := range setupFields {
-		v.set(f.forSetup(x), "")
+		v.set(f.forSetup(setupLetter), "")
 	}
 	for _, f := range slices.Concat(one.kept, sourceFields) {
-		v.set(f.forSetup(x), q.get(f.forSetup(one.letter)))
+		v.set(f.forSetup(setupLetter), q.get(f.forSetup(one.letter)))
 	}
-	delete(v, lineField.forSetup(x).name) // the browser has it under its id
-	v.set(gpuField.forSetup(x), one.gpus[0])
+	delete(v, lineField.forSetup(setupLetter).name) // the browser has it under its id
+	v.set(gpuField.forSetup(setupLetter), one.gpus[0])
 	var settings study.Object
 	for _, file := range q.files[settingsSlot.forSetup(one.letter).name] {
 		settings = append(settings, file.settings...)
@@ -169,8 +169,8 @@ func (s *Server) cardOf(one *search, fleet *study.Fleet) formValues {
 	for _, repair := range fleet.Repairs {
 		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
 	}
-	s.applySettings(v, x, upload{kind: fleetSettings, name: fleet.System, settings: settings})
-	v.set(priceField.forSetup(x), one.prices[v.get(gpuField.forSetup(x))])
+	s.applySettings(v, setupLetter, upload{kind: fleetSettings, name: fleet.System, settings: settings})
+	v.set(priceField.forSetup(setupLetter), one.prices[v.get(gpuField.forSetup(setupLetter))])
 	return v
 }
 
@@ -184,25 +184,25 @@ type winner struct {
 
 // confirm runs the card of a search's best fleet.
 func (s *Server) confirm(ctx context.Context, one *search) *winner {
-	x := one.from.nextLetter()
+	setupLetter := one.from.nextLetter()
 	w := &winner{search: one, card: s.cardOf(one, one.found.Best)}
 	v := maps.Clone(one.from.formValues)
 	maps.Copy(v, w.card)
-	v.set(lineField.forSetup(x), one.from.line(one.letter))
+	v.set(lineField.forSetup(setupLetter), one.from.line(one.letter))
 	q, refused := s.read(ctx, v)
 	if refused != nil {
-		w.setup = &setup{letter: x, refusal: refused}
+		w.setup = &setup{letter: setupLetter, refusal: refused}
 		return w
 	}
 	q.rebuilt = one.from.rebuilt
 	w.asked = q
-	w.setup = s.simulated(ctx, q, x)
+	w.setup = s.simulated(ctx, q, setupLetter)
 	return w
 }
 
 // simulated returns the result of a card. Its commands are those of [Server.answer], so they share the cache.
-func (s *Server) simulated(ctx context.Context, q *checkedForm, x string) *setup {
-	u := &setup{letter: x}
+func (s *Server) simulated(ctx context.Context, q *checkedForm, setupLetter string) *setup {
+	u := &setup{letter: setupLetter}
 	s.simulate(ctx, q, u, func(change func()) { change() })
 	return u
 }

@@ -16,94 +16,116 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-var keyForm = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+var dottedKey = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
 
-// readSettings returns the keys that a configuration sets. The program judges them.
+// readSettings returns the dotted keys of a YAML configuration with their values. It checks only their syntax: the
+// command that the page starts validates them.
 func readSettings(name string, text []byte) (study.Object, error) {
 	if len(text) > maxFormBytes {
 		return nil, usererr.New("%s is larger than the %d KiB that a configuration may have here", name, maxFormBytes>>10).
 			Remedy("Shorten it, or use the command line.")
 	}
+
 	var sections map[string]any
 	if err := yaml.Unmarshal(text, &sections); err != nil {
 		return nil, usererr.New("%s is not valid YAML (%s)", name, strings.TrimPrefix(err.Error(), "yaml: ")).
 			Remedy("Check the indentation and the keys near that line.")
 	}
-	settings := leaves("", sections)
-	for _, m := range settings {
-		if !keyForm.MatchString(m.Key) {
-			return nil, usererr.New("%q is not a key of the configuration", m.Key).At(name).Remedy("Correct or remove it.")
+
+	settings := flattenKeys("", sections)
+	for _, setting := range settings {
+		if !dottedKey.MatchString(setting.Key) {
+			return nil, usererr.New("%q is not a key of the configuration", setting.Key).At(name).Remedy("Correct or remove it.")
 		}
-		if m.Value == nil {
-			return nil, usererr.New("the page cannot pass on the value of %s", m.Key).At(name).
+		if setting.Value == nil {
+			return nil, usererr.New("the page cannot pass on the value of %s", setting.Key).At(name).
 				Remedy("Write a finite number, text or a list, or remove the key.")
 		}
 	}
 	return settings, nil
 }
 
-func leaves(path string, section map[string]any) (settings study.Object) {
+// flattenKeys turns {a: {b: 1}} into a.b = 1.
+func flattenKeys(prefix string, section map[string]any) (settings study.Object) {
 	for _, key := range slices.Sorted(maps.Keys(section)) {
 		if inner, _ := section[key].(map[string]any); len(inner) > 0 {
-			settings = append(settings, leaves(path+key+".", inner)...)
+			settings = append(settings, flattenKeys(prefix+key+".", inner)...)
 		} else {
-			settings.Add(path+key, section[key])
+			settings.Add(prefix+key, section[key])
 		}
 	}
 	return settings
 }
 
-// applySettings puts settings into the fields of a setup and of the traffic. It keeps those that no field holds under an id.
-func (s *Server) applySettings(v formValues, x string, from upload) {
-	var rest study.Object
-	for _, m := range from.settings {
-		f, hasField := v.fieldOf(x, m.Key)
-		value := f.displayValue(gjson.ParseBytes(m.Value).String())
-		_, refused := s.validateField(f, value)
-		if hasField && (refused == nil || f.isName()) {
-			v.set(f, value)
+// applySettings copies the settings of source into the fields of the traffic, the model and the setup "a", "b" or "c".
+func (s *Server) applySettings(form formValues, setupLetter string, source upload) {
+	var extraSettings study.Object // those that no field can show
+	for _, setting := range source.settings {
+		field, hasField := form.fieldOf(setupLetter, setting.Key)
+		value := field.displayValue(gjson.ParseBytes(setting.Value).String())
+		_, fieldErr := s.validateField(field, value)
+
+		// The name of a model or a GPU goes into its field even if it is invalid.
+		if hasField && (fieldErr == nil || field.isName()) {
+			form.set(field, value)
 			continue
 		}
-		if hasField && !f.required {
-			v.set(f, "")
+
+		// The field cannot show the new value, so clear its old one.
+		if hasField && !field.required {
+			form.set(field, "")
 		}
-		rest = append(rest, m)
+		extraSettings = append(extraSettings, setting)
 	}
-	id := ""
-	if rest != nil || from.kind == settingsFile {
-		id = rand.Text()
-		s.uploads.put(id, upload{kind: from.kind, name: from.name, settings: rest}, maxFormBytes)
+
+	// The server stores the extra settings, and the form holds only their id.
+	uploadID := ""
+	if extraSettings != nil || source.kind == settingsFile {
+		uploadID = rand.Text()
+		stored := upload{kind: source.kind, name: source.name, settings: extraSettings}
+		s.uploads.put(uploadID, stored, maxFormBytes)
 	}
-	v.set(settingsSlot.forSetup(x).formField, id)
+	form.set(settingsSlot.forSetup(setupLetter).formField, uploadID)
 }
 
-// takeSettings fills the form from a configuration. It returns the keys that the page has no use for.
-func (s *Server) takeSettings(v formValues, x string, file upload) (unused []string) {
-	var rest study.Object
-	for _, m := range file.settings {
-		value := gjson.ParseBytes(m.Value).String()
-		axis, _ := strings.CutPrefix(m.Key, "arrival.")
+// takeSettings fills the form from an uploaded configuration. It returns the keys that the page ignores.
+func (s *Server) takeSettings(form formValues, setupLetter string, file upload) (ignoredKeys []string) {
+	// First handle the keys that cannot simply be copied.
+	var remaining study.Object
+	for _, setting := range file.settings {
+		value := gjson.ParseBytes(setting.Value).String()
+		loadKind := strings.TrimPrefix(setting.Key, "arrival.")
+
 		switch {
-		case keys.Within(m.Key, "output"):
-			unused = append(unused, m.Key)
-		case keys.Within(m.Key, "trace.path"):
-			v.set(logSlot.formField, cmp.Or(v.get(logSlot.formField), "missing"))
-		case slices.Contains([]string{byRate, byConcurrency, byUsers}, axis):
-			v.set(axisField, axis)
-			v.set(loadField, value)
-		case m.Key == "arrival.mode" && value == byConcurrency: // the axis says so
-		case keys.Within(m.Key, "sla"):
-			v.set(ttftField, "")
-			v.set(tpotField, "")
-			fallthrough
+		case keys.Within(setting.Key, "output"):
+			ignoredKeys = append(ignoredKeys, setting.Key)
+		case keys.Within(setting.Key, "trace.path"):
+			// The page does not open this path. An unknown upload id makes it ask for the trace.
+			traceID := cmp.Or(form.get(logSlot.formField), "missing")
+			form.set(logSlot.formField, traceID)
+		case slices.Contains([]string{byRate, byConcurrency, byUsers}, loadKind):
+			form.set(axisField, loadKind)
+			form.set(loadField, value)
+		case setting.Key == "arrival.mode" && value == byConcurrency:
+		// arrival.concurrency already implies this.
+		case keys.Within(setting.Key, "sla"):
+			// The file's SLO replaces the form's, including a limit that the file leaves out.
+			form.set(ttftField, "")
+			form.set(tpotField, "")
+			remaining = append(remaining, setting)
 		default:
-			rest = append(rest, m)
+			remaining = append(remaining, setting)
 		}
 	}
-	file.settings = rest
-	s.applySettings(v, x, file)
-	if i := slices.IndexFunc(rest, func(m study.Member) bool { return m.Key == cachedField.key }); i >= 0 && v.systemPromptPercent() > 0 {
-		v.set(cachedField, decimal(max(0, toNumber(v.get(cachedField))-v.systemPromptPercent())))
+
+	file.settings = remaining
+	s.applySettings(form, setupLetter, file)
+
+	// The key trace.cached includes the system prompt, but the form has a separate field for that.
+	setsCached := slices.ContainsFunc(remaining, func(m study.Member) bool { return m.Key == cachedField.key })
+	if setsCached && form.systemPromptPercent() > 0 {
+		historyPercent := toNumber(form.get(cachedField)) - form.systemPromptPercent()
+		form.set(cachedField, decimal(max(0, historyPercent)))
 	}
-	return unused
+	return ignoredKeys
 }

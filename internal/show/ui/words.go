@@ -103,7 +103,9 @@ func faulty(names ...string) g.Node {
 	return g.Map(names, func(name string) g.Node { return h.Span(h.Hidden(""), h.Data("faulty", name)) })
 }
 
-func chip(x string) g.Node { return h.Span(h.Class("chip "+x), g.Text(strings.ToUpper(x))) }
+func chip(setupLetter string) g.Node {
+	return h.Span(h.Class("chip "+setupLetter), g.Text(strings.ToUpper(setupLetter)))
+}
 
 // The styles of a pill.
 const (
@@ -187,9 +189,9 @@ func (s *Server) aboutModel(q *checkedForm) g.Node {
 		about = "The fit was measured with " + q.files[fittedFile][0].model + "."
 	}
 	nodes := g.Group{hint(about)}
-	for _, x := range q.letters() {
-		if !q.takesModel(x) {
-			nodes = append(nodes, hint("Setup "+strings.ToUpper(x)+" serves the model of its launch line or files instead."))
+	for _, setupLetter := range q.letters() {
+		if !q.takesModel(setupLetter) {
+			nodes = append(nodes, hint("Setup "+strings.ToUpper(setupLetter)+" serves the model of its launch line or files instead."))
 		}
 	}
 	return nodes
