@@ -35,7 +35,7 @@ func busy(t *testing.T, seed uint64) ask {
 		{hardwareOf("l40s", "llama-3.1-8b"), "engine.backend=sglang"},
 	}[seed%3]
 	slo := fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 900+r.IntN(900), 60+r.IntN(120))
-	return ask{trace: varied(t, seed, 60, 30+r.IntN(60), 3000+r.IntN(3000)), set: append(set, slo, "cluster.topology=aggregated"),
+	return ask{trace: randomTrace{seed: seed, numRequests: 60, meanGapMs: 30 + r.IntN(60), promptScale: 3000 + r.IntN(3000)}.write(t), set: append(set, slo, "cluster.topology=aggregated"),
 		change: func(q *Question) { q.MaxGPUs = 16 }}
 }
 

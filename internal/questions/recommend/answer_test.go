@@ -20,7 +20,7 @@ import (
 
 // Twenty minutes of long prompts that each hold an instance for over two seconds, five in a second.
 func crowded(t *testing.T) ask {
-	return ask{trace: requests(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: roomy,
+	return ask{trace: requests(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: allowManyGPUs,
 		set: []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"}}
 }
 

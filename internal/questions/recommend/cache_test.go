@@ -31,7 +31,7 @@ func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			set := append([]string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, c.set...)
-			base, err := config.LoadBase(config.Sources{Trace: []string{varied(t, 1, 2, 10, 10)}, ServerCommand: c.command, Set: set})
+			base, err := config.LoadBase(config.Sources{Trace: []string{randomTrace{seed: 1, numRequests: 2, meanGapMs: 10, promptScale: 10}.write(t)}, ServerCommand: c.command, Set: set})
 			expect.NoError(t, err)
 			if c.reportedBlocks > 0 {
 				base, err = base.WithReport(&serverinfo.Report{Server: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: c.reportedBlocks}})

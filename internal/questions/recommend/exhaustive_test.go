@@ -21,7 +21,7 @@ func drawn(t *testing.T, seed uint64) ask {
 	pick := func(values ...string) string { return values[r.IntN(len(values))] }
 	gpus := []string{pick("h100-sxm", "a100-sxm-80"), "l40s"}[:1+r.IntN(2)]
 	return ask{
-		trace: varied(t, seed, 40, 60+r.IntN(200), 2000+r.IntN(3000)), attain: 0.9,
+		trace: randomTrace{seed: seed, numRequests: 40, meanGapMs: 60 + r.IntN(200), promptScale: 2000 + r.IntN(3000)}.write(t), attain: 0.9,
 		prices: map[string]float64{"h100-sxm": 3, "a100-sxm-80": 1.5, "l40s": 1},
 		set: []string{hardwareOf(gpus[0], pick("llama-3.1-8b", "qwen3-30b-a3b")), "engine.backend=" + pick("vllm", "sglang"),
 			fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 400+r.IntN(1200), 12+r.IntN(40))},
@@ -101,7 +101,7 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 		a := steady(t)
 		a.set[0] = "sla.ttft_ms=20"
 		a.trace = requests(t, 100, func(i int) (int, int, int) { return 100 * i, 8, tokens })
-		a.change = roomy
+		a.change = allowManyGPUs
 		s, err := a.prepare(t)
 		if err != nil {
 			t.Fatal(err)

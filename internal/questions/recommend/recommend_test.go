@@ -38,11 +38,21 @@ func requests(t *testing.T, n int, row func(i int) (ms, input, output int)) stri
 	return path
 }
 
-func varied(t *testing.T, seed uint64, n, gapMs, prompt int) string {
-	r, ms := rand.New(rand.NewPCG(seed, 1)), 0
-	return requests(t, n, func(int) (int, int, int) {
-		ms += r.IntN(2 * gapMs)
-		return ms, 1 + r.IntN(prompt)*r.IntN(3), 1 + r.IntN(30)
+// randomTrace describes a log of requests with random gaps and prompts, and 1 to 30 output tokens.
+type randomTrace struct {
+	seed        uint64
+	numRequests int
+	meanGapMs   int
+	promptScale int // prompts have about half as many tokens on average, and fewer than twice as many
+}
+
+// write returns the path of the log.
+func (spec randomTrace) write(t *testing.T) string {
+	r := rand.New(rand.NewPCG(spec.seed, 1))
+	arrivalMs := 0
+	return requests(t, spec.numRequests, func(int) (ms, input, output int) {
+		arrivalMs += r.IntN(2 * spec.meanGapMs)
+		return arrivalMs, 1 + r.IntN(spec.promptScale)*r.IntN(3), 1 + r.IntN(30)
 	})
 }
 
@@ -147,7 +157,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 	slow.Skip(t)
 	aborted := 0
 	for seed, engine := range []string{"vllm", "sglang", "trtllm"} {
-		a := ask{trace: varied(t, uint64(seed), 500, 40, 3000), attain: []float64{0.9, 0.97, 0.8}[seed],
+		a := ask{trace: randomTrace{seed: uint64(seed), numRequests: 500, meanGapMs: 40, promptScale: 3000}.write(t), attain: []float64{0.9, 0.97, 0.8}[seed],
 			set:    []string{"sla={ttft_ms: 400, tpot_ms: 60}", "engine.backend=" + engine},
 			vary:   []string{"cluster.router.mode=round_robin,least_tokens"},
 			change: func(q *Question) { q.MaxGPUs, q.Borders = 5, []int{2000}[:seed%2] }}
@@ -239,7 +249,7 @@ func TestASaturatedFleetFails(t *testing.T) {
 func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 	slow.Skip(t)
 	var first []byte
-	a := ask{trace: varied(t, 7, 200, 40, 3000), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
+	a := ask{trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
 		vary: []string{"cluster.router.mode=round_robin,least_tokens"}}
 	for _, a.jobs = range []int{1, 5} {
 		_, got := a.answer(t)
@@ -275,7 +285,7 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 
 func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
 	slow.Skip(t)
-	few := varied(t, 1, 20, 500, 500)
+	few := randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t)
 	for code, a := range map[string]ask{
 		"short_trace": steady(t),
 		"closed_loop": {trace: "../../../examples/agents.jsonl", set: []string{"sla.ttft_ms=500", "arrival.rate=1"}, vary: []string{"seed=1"}},
@@ -289,7 +299,7 @@ func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
 }
 
 func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
-	a := ask{trace: varied(t, 1, 20, 500, 500), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
+	a := ask{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
 		vary: []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"}}
 	a.set = append(a.set, "cluster.usd_per_gpu_hour=3")
 	_, got := a.answer(t)
@@ -303,7 +313,7 @@ func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
 
 func TestAThinlyMeasuredModelKeepsItsBestMeasuredFleet(t *testing.T) {
 	question := ask{
-		trace: varied(t, 1, 20, 500, 500),
+		trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t),
 		set:   []string{"sla.ttft_ms=500", "latency={gpu: h200-sxm, model_name: qwen3.6-35b-a3b-fp8}", "cluster.usd_per_gpu_hour=3"},
 		vary:  []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"},
 	}
@@ -325,7 +335,7 @@ func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 
 // config.yaml and launch.sh repeat the best fleet's run.
 func TestTheFilesGiveTheSameRun(t *testing.T) {
-	trace, dir := varied(t, 2, 40, 10000, 3000), t.TempDir()
+	trace, dir := randomTrace{seed: 2, numRequests: 40, meanGapMs: 10000, promptScale: 3000}.write(t), t.TempDir()
 	catalogueNames := strings.NewReplacer("Llama-3.1-70B-Instruct", "llama-3.1-70b", "Qwen3-30B-A3B", "qwen3-30b-a3b") // the script names checkpoints
 	for _, set := range [][]string{
 		{"latency={model_name: llama-3.1-70b, weights: fp8, kv_cache_dtype: fp8}", "engine={tensor_parallel_size: 2, max_model_len: 9000, max_num_batched_tokens: 2048}"},

@@ -26,6 +26,6 @@ func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {
 
 func TestOneClientIsNeverTriedOnASecondInstance(t *testing.T) {
 	set := []string{"latency={model: fixed, prefill_ms: 100, decode_ms: 1}", "arrival={mode: concurrency, concurrency: 1}", "sla.ttft_ms=50"}
-	_, a := ask{trace: varied(t, 1, 20, 1000, 100), set: set}.answer(t)
+	_, a := ask{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 1000, promptScale: 100}.write(t), set: set}.answer(t)
 	expect.Same(t, "instances of the closest fleet", a.Closest.Instances, 1)
 }

@@ -1,13 +1,18 @@
-// Package space says which fleets a search may try. It runs no trial.
+// Package space lists the fleets that a search may try. It runs no trial. Package recommend explains the whole search.
 //
-// A [Scope] holds the user's [Constraints] and the facts about the traffic. [Scope.List] forms every combination
-// of the axes, repairs the defaults with which a server would not start, and excludes what still cannot run. The
-// result is a [Space] of shapes. A [Shape] with a number of instances in each pool is a [Candidate], and
-// [Candidate.Configure] gives the configuration that a trial simulates.
+// An axis is something that the search varies. The default axes are the GPU type, the router and the division into pools
+// (axes.go), the parallel layout (layouts.go), and the engine's token budget (engine_axes.go). A flag or key that the user
+// has set fixes its axis.
 //
-// The default axes are the GPU, the router and the pools (axes.go), the layout (layouts.go), and the token budget
-// (engine_axes.go). A flag or key that the user has set fixes its axis. Package recommend explains the whole search.
+// Four types lead from the user's question to a trial:
 //
-// A short search, such as that for the price of a lever, holds most axes constant. Their values are called held
-// (held.go), which has nothing to do with a fleet that holds on copies of the traffic.
+//   - A [Scope] is the input: the user's [Constraints] and the facts about the traffic.
+//   - A [Shape] is one combination of the axes' values: a fleet without its size.
+//   - A [Space] is the list of shapes. [Scope.List] forms every combination, repairs the defaults with which a server
+//     would not start, and excludes what still cannot run.
+//   - A [Candidate] is a shape with a number of instances in each pool. [Candidate.Configure] gives the configuration that
+//     a trial simulates.
+//
+// A side question, such as what FP8 weights would save, gets a short search, which keeps most axes constant.
+// [Scope.HeldValues] chooses the values of those axes.
 package space
