@@ -85,7 +85,7 @@ func figureOf(c *accuracy.Case, index map[string]*results.Row, figure string) (m
 // is left out so that the figures do not depend on whether it is there.
 func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list []candidate) {
 	index := byID(results.Held(all))
-	loops := map[contest]map[int][2]loopTimes{} // by clients: measured and predicted
+	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted
 	for _, c := range cases {
 		tpot, predictedTPOT, r := figureOf(c, index, calibration.TPOT)
 		isClosedLoop := c.Mode == "agg" && c.Arrival == "closed-loop"
@@ -96,9 +96,9 @@ func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list
 		if figure == calibration.TTFT && ttft == 0 {
 			continue
 		}
-		at := contest{
+		at := loadedDeployment{
 			workload{r.Source, c.Model, c.Input, c.Output},
-			stack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
+			servingStack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
 			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
 		}
 		if loops[at] == nil {
@@ -110,7 +110,7 @@ func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list
 		loops[at][c.Concurrency] = times
 	}
 	for at, loop := range loops { // the figures do not depend on the order
-		one := candidate{contest: at}
+		one := candidate{loadedDeployment: at}
 		for _, clients := range slices.Sorted(maps.Keys(loop)) {
 			times := loop[clients]
 			one.measured = append(one.measured, times[0].point(clients, figure))

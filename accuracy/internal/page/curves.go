@@ -11,30 +11,39 @@ import (
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
 )
 
-// prices holds US$ for a GPU-hour. They are round assumptions, and only their ratios count.
-var prices = map[string]float64{"h100-sxm": 2.5, "h200-sxm": 3.2, "b200-sxm": 5, "b300-sxm": 6, "gb200": 6, "gb300": 7}
+// usdPerGPUHour holds assumed, round prices by GPU type. Only their ratios count.
+var usdPerGPUHour = map[string]float64{"h100-sxm": 2.5, "h200-sxm": 3.2, "b200-sxm": 5, "b300-sxm": 6, "gb200": 6, "gb300": 7}
 
 // workload is what one publisher sent to several deployments.
 type workload struct {
 	publisher, model string
-	input, output    int
+	input, output    int // tokens of a request
 }
 
-// stack is a deployment without its layout.
-type stack struct{ gpu, engine, format string }
+// servingStack is a deployment without its parallel layout. format is the number format.
+type servingStack struct{ gpu, engine, format string }
 
-// contest is a deployment under a workload.
-type contest struct {
+// loadedDeployment identifies a deployment under a workload.
+type loadedDeployment struct {
 	workload
-	stack
+	servingStack
 	layout string
 }
 
 // candidate is a deployment that was measured with several numbers of clients.
 type candidate struct {
-	contest
+	loadedDeployment
 	measured, predicted curve
-	version, day        string // the engine's version, and the date of its last run
+	version             string // of the engine
+	lastRunDay          string
+}
+
+// isOlderThan orders candidates by the day of their last run, and then by the text of their version.
+func (c candidate) isOlderThan(other candidate) bool {
+	if c.lastRunDay != other.lastRunDay {
+		return c.lastRunDay < other.lastRunDay
+	}
+	return c.version < other.version
 }
 
 // point is the speed of each user in tokens a second, and the cost of an output token in any unit.
@@ -43,92 +52,127 @@ type point struct{ speed, cost float64 }
 // curve holds the points of a deployment by rising number of clients.
 type curve []point
 
-// cost returns the least cost at a speed or above it, or infinity. Between two points it follows a power law.
+// cost returns the lowest cost at a speed or above it, or infinity if the curve never reaches that speed.
 func (c curve) cost(speed float64) float64 {
-	least := math.Inf(1)
+	minCost := math.Inf(1)
 	for i, p := range c {
 		if p.speed >= speed {
-			least = min(least, p.cost)
+			minCost = min(minCost, p.cost)
 		}
 		if i > 0 && p.speed < speed && speed < c[i-1].speed {
-			q := c[i-1]
-			least = min(least, q.cost*math.Pow(p.cost/q.cost, math.Log(speed/q.speed)/math.Log(p.speed/q.speed)))
+			minCost = min(minCost, interpolateCost(c[i-1], p, speed))
 		}
 	}
-	return least
+	return minCost
 }
 
-// pointOf returns the point of repeated runs, from the geometric means of their TTFT and TPOT, each times
-// its factor. It returns false if either is missing.
-func pointOf(runs []*accuracy.Case, price float64, factor func(id string) float64) (point, bool) {
-	logs := map[string][]float64{}
-	for _, c := range runs {
-		for _, v := range c.Values {
-			f := factor(v.ID)
-			if f > 0 {
-				logs[v.Name()] = append(logs[v.Name()], math.Log(f*v.Value))
+// interpolateCost returns the cost at a speed between two points, on a straight line in a log-log plot.
+func interpolateCost(faster, slower point, speed float64) float64 {
+	fraction := math.Log(speed/faster.speed) / math.Log(slower.speed/faster.speed)
+	return faster.cost * math.Pow(slower.cost/faster.cost, fraction)
+}
+
+// meanPoint returns the point of repeated runs, from the geometric means of their TTFT and TPOT, or false if either is
+// missing. Each measured value is first multiplied by its factor, and a factor of 0 leaves it out.
+func meanPoint(runs []*accuracy.Case, gpuPrice float64, factorOf func(valueID string) float64) (point, bool) {
+	logsByMetric := map[string][]float64{}
+	for _, run := range runs {
+		for _, v := range run.Values {
+			factor := factorOf(v.ID)
+			if factor > 0 {
+				logsByMetric[v.Name()] = append(logsByMetric[v.Name()], math.Log(factor*v.Value))
 			}
 		}
 	}
-	c := runs[0]
-	ttft := math.Exp(accuracy.Mean(logs["ttft mean"]))
-	tpot := math.Exp(accuracy.Mean(logs["tpot mean"]))
-	tokensPerMs := float64(c.Concurrency) / (tpot + ttft/float64(c.Output))
-	return point{1000 / tpot, price * float64(c.GPUs) / tokensPerMs}, tokensPerMs > 0
+	ttftMs := math.Exp(accuracy.Mean(logsByMetric["ttft mean"]))
+	tpotMs := math.Exp(accuracy.Mean(logsByMetric["tpot mean"]))
+
+	// For each output token, a client waits one TPOT and that token's part of the TTFT.
+	run := runs[0]
+	msPerToken := tpotMs + ttftMs/float64(run.Output)
+	tokensPerMs := float64(run.Concurrency) / msPerToken
+	cost := gpuPrice * float64(run.GPUs) / tokensPerMs
+	return point{speed: 1000 / tpotMs, cost: cost}, tokensPerMs > 0
 }
 
-// candidates returns the deployments of closed loops with at least three points, predicted in one way. Of an
-// engine's versions only the one that was measured last counts, because a user would not choose among them.
-func candidates(cases []*accuracy.Case, all []results.Row, way int) []candidate {
-	index := byID(all)
-	predicted := func(id string) float64 { return index[id].Ratios[way] }
-	measured := func(id string) float64 { return math.Ceil(min(1, predicted(id))) } // 1 for the values with a prediction
-	latest := map[contest]candidate{}
-	for _, sweep := range sweepsOf(cases, index) {
-		one := sweep.candidate
-		for _, clients := range slices.Sorted(maps.Keys(sweep.runs)) {
-			p, complete := pointOf(sweep.runs[clients], prices[one.gpu], measured)
-			if complete {
-				q, _ := pointOf(sweep.runs[clients], prices[one.gpu], predicted)
-				one.measured = append(one.measured, p)
-				one.predicted = append(one.predicted, q)
-			}
-		}
-		other := latest[one.contest]
-		if len(one.measured) >= 3 && cmp.Or(cmp.Compare(one.day, other.day), cmp.Compare(one.version, other.version)) >= 0 {
-			latest[one.contest] = one
+// candidates returns the deployments that were measured in a closed loop with at least three numbers of clients.
+// fitVariant, such as [results.Shipped], says which fit of the latency model gives the predictions.
+func candidates(cases []*accuracy.Case, resultRows []results.Row, fitVariant int) []candidate {
+	const minPoints = 3
+	rowsByID := byID(resultRows)
+
+	// Of an engine's versions only the one that was measured last counts, because a user would not choose among them.
+	latest := map[loadedDeployment]candidate{}
+	for _, sweep := range groupIntoSweeps(cases, rowsByID) {
+		c := sweep.candidate
+		c.measured, c.predicted = sweep.curves(rowsByID, fitVariant)
+		if len(c.measured) >= minPoints && !c.isOlderThan(latest[c.loadedDeployment]) {
+			latest[c.loadedDeployment] = c
 		}
 	}
-	byContest := func(a, b candidate) int { return cmp.Compare(fmt.Sprint(a.contest), fmt.Sprint(b.contest)) }
-	return slices.SortedFunc(maps.Values(latest), byContest)
+
+	return slices.SortedFunc(maps.Values(latest), func(a, b candidate) int {
+		return cmp.Compare(fmt.Sprint(a.loadedDeployment), fmt.Sprint(b.loadedDeployment))
+	})
 }
 
-// sweep holds the runs of a candidate by their number of clients.
-type sweep struct {
+// clientSweep holds the runs of a candidate that has no curves yet.
+type clientSweep struct {
 	candidate
-	runs map[int][]*accuracy.Case
+	runsByClients map[int][]*accuracy.Case
 }
 
-// sweepsOf groups the predicted closed loops on one pool of GPUs that have a price.
-func sweepsOf(cases []*accuracy.Case, index map[string]*results.Row) map[string]*sweep {
-	sweeps := map[string]*sweep{}
-	for _, c := range cases {
-		r := index[c.Values[0].ID]
-		if r == nil || prices[r.GPU] == 0 || c.Mode != "agg" || c.Arrival != "closed-loop" {
+// curves returns both curves of a sweep. To be comparable, both use only the values that have a prediction.
+func (s *clientSweep) curves(rowsByID map[string]*results.Row, fitVariant int) (measured, predicted curve) {
+	predictedOverMeasured := func(valueID string) float64 { return rowsByID[valueID].Ratios[fitVariant] }
+	oneIfPredicted := func(valueID string) float64 {
+		if predictedOverMeasured(valueID) > 0 {
+			return 1
+		}
+		return 0
+	}
+
+	gpuPrice := usdPerGPUHour[s.gpu]
+	for _, clients := range slices.Sorted(maps.Keys(s.runsByClients)) {
+		runs := s.runsByClients[clients]
+		measuredPoint, complete := meanPoint(runs, gpuPrice, oneIfPredicted)
+		if !complete {
 			continue
 		}
-		at := contest{
-			workload{r.Source, c.Model, c.Input, c.Output},
-			stack{r.GPU, c.Engine, c.Weights},
-			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
+		predictedPoint, _ := meanPoint(runs, gpuPrice, predictedOverMeasured)
+		measured = append(measured, measuredPoint)
+		predicted = append(predicted, predictedPoint)
+	}
+	return measured, predicted
+}
+
+// groupIntoSweeps groups runs by deployment, workload and engine version. It takes only closed loops on aggregated servers
+// that have a row of results and a GPU with a price.
+func groupIntoSweeps(cases []*accuracy.Case, rowsByID map[string]*results.Row) map[string]*clientSweep {
+	sweeps := map[string]*clientSweep{}
+	for _, c := range cases {
+		row := rowsByID[c.Values[0].ID]
+		hasPrice := row != nil && usdPerGPUHour[row.GPU] != 0
+		if !hasPrice || c.Mode != "agg" || c.Arrival != "closed-loop" {
+			continue
 		}
-		key := fmt.Sprint(at, c.Version)
+
+		deployment := loadedDeployment{
+			workload:     workload{row.Source, c.Model, c.Input, c.Output},
+			servingStack: servingStack{row.GPU, c.Engine, c.Weights},
+			layout:       fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
+		}
+		key := fmt.Sprint(deployment, c.Version)
 		if sweeps[key] == nil {
-			sweeps[key] = &sweep{candidate{contest: at, version: c.Version}, map[int][]*accuracy.Case{}}
+			sweeps[key] = &clientSweep{
+				candidate:     candidate{loadedDeployment: deployment, version: c.Version},
+				runsByClients: map[int][]*accuracy.Case{},
+			}
 		}
-		s := sweeps[key]
-		s.day = max(s.day, c.Day)
-		s.runs[c.Concurrency] = append(s.runs[c.Concurrency], c)
+
+		sweep := sweeps[key]
+		sweep.lastRunDay = max(sweep.lastRunDay, c.Day)
+		sweep.runsByClients[c.Concurrency] = append(sweep.runsByClients[c.Concurrency], c)
 	}
 	return sweeps
 }

@@ -51,7 +51,7 @@ func featureTable(all []results.Row) string {
 		for _, r := range counted {
 			worst = max(worst, r.Ratios[results.Shipped], 1/r.Ratios[results.Shipped])
 		}
-		own := func(r *results.Row, way int) float64 { return r.Ratios[way] }
+		own := func(r *results.Row, fitVariant int) float64 { return r.Ratios[fitVariant] }
 		return fmt.Sprintf("%d | %s | %s | %.2f times", len(counted), medians(counted, own), medians(ttfts, own), worst)
 	}))
 }
@@ -61,7 +61,9 @@ func featureTable(all []results.Row) string {
 func gainTable(all []results.Row) string {
 	index := byID(all)
 	unpaired := func(r *results.Row) bool { return index[r.Baseline] == nil || index[r.Baseline].LeftOut != "" }
-	gain := func(r *results.Row, way int) float64 { return index[r.Baseline].Slower(way) / r.Slower(way) }
+	gain := func(r *results.Row, fitVariant int) float64 {
+		return index[r.Baseline].Slower(fitVariant) / r.Slower(fitVariant)
+	}
 	const header = "| feature | error of the gain as shipped | error, source left out | right direction as shipped | right direction, source left out |"
 	return rows(header, grouped(all, featureName, func(some []*results.Row) string {
 		counted, _ := judged(some)
@@ -78,10 +80,10 @@ func medians(list []*results.Row, ratio func(*results.Row, int) float64) string 
 	if len(list) == 0 {
 		return "– | –"
 	}
-	median := func(way int) float64 {
+	median := func(fitVariant int) float64 {
 		var errors []float64
 		for _, r := range list {
-			errors = append(errors, 100*math.Abs(ratio(r, way)-1))
+			errors = append(errors, 100*math.Abs(ratio(r, fitVariant)-1))
 		}
 		return fit.Median(errors)
 	}
@@ -96,8 +98,8 @@ func directions(pairs []*results.Row) string {
 		if r.Verdicts[results.Shipped] != 0 {
 			counted++
 		}
-		for way, v := range r.Verdicts {
-			right[way] += max(v, 0)
+		for fitVariant, v := range r.Verdicts {
+			right[fitVariant] += max(v, 0)
 		}
 	}
 	if counted == 0 {

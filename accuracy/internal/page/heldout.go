@@ -67,11 +67,11 @@ func grouped(list []results.Row, name func(*results.Row) string, cells func([]*r
 }
 
 // errorsOf summarises the errors of times.
-func errorsOf(list []*results.Row, way int) fit.Errors {
+func errorsOf(list []*results.Row, fitVariant int) fit.Errors {
 	var errors []float64
 	for _, r := range list {
-		if r.Ratios[way] > 0 {
-			errors = append(errors, r.Slower(way)-1)
+		if r.Ratios[fitVariant] > 0 {
+			errors = append(errors, r.Slower(fitVariant)-1)
 		}
 	}
 	return fit.SumUp(errors)
@@ -81,8 +81,8 @@ func errorsOf(list []*results.Row, way int) fit.Errors {
 const heldOutColumns = "measured values | as shipped | deployment left out | source left out | bias, source left out"
 
 func heldOutCells(some []*results.Row) string {
-	cell := func(way int) string {
-		e := errorsOf(some, way)
+	cell := func(fitVariant int) string {
+		e := errorsOf(some, fitVariant)
 		return fmt.Sprintf("%.0f %% (mean %.0f %%)", e.Median, e.MAPE)
 	}
 	count, bias := errorsOf(some, results.Shipped).Count, errorsOf(some, results.WithoutPublisher).Bias
@@ -146,9 +146,9 @@ func rankingAccuracy(outcomes []accuracy.Outcome, held []results.Row) string {
 				continue
 			}
 			pairs++
-			for way := range right {
-				if (x < y) == (x*index[a.Value.ID].Ratios[way] < y*index[b.Value.ID].Ratios[way]) {
-					right[way]++
+			for fitVariant := range right {
+				if (x < y) == (x*index[a.Value.ID].Ratios[fitVariant] < y*index[b.Value.ID].Ratios[fitVariant]) {
+					right[fitVariant]++
 				}
 			}
 		}

@@ -123,8 +123,8 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 	cases = slices.DeleteFunc(cases, func(c *accuracy.Case) bool { return !results.StandsIn(c) })
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
 	fresh := results.Of(outcomes)
-	for way := range results.Ways {
-		results.Enter(fresh, way, outcomes)
+	for fitVariant := range results.Ways {
+		results.Enter(fresh, fitVariant, outcomes)
 	}
 	renewed := byID(fresh)
 	return append(slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }), fresh...), err

@@ -27,7 +27,7 @@ var choices = []choice{
 }
 
 // given returns the parts of a deployment that are not chosen.
-func (c choice) given(s stack) stack {
+func (c choice) given(s servingStack) servingStack {
 	if c.gpu {
 		s.gpu = ""
 	}
@@ -44,11 +44,11 @@ func (c choice) given(s stack) stack {
 func (c choice) regrets(all []candidate) (list []float64) {
 	type question struct {
 		workload
-		stack
+		servingStack
 	}
 	rivals := map[question][]candidate{}
 	for _, one := range all {
-		q := question{one.workload, c.given(one.stack)}
+		q := question{one.workload, c.given(one.servingStack)}
 		rivals[q] = append(rivals[q], one)
 	}
 	for some := range maps.Values(rivals) {
@@ -70,7 +70,7 @@ func (c choice) regret(rivals []candidate, speed float64) (regret float64, asked
 	least := math.Inf(1)
 	leastPredicted := math.Inf(1)
 	paid := 0.0
-	stacks := map[stack]bool{}
+	stacks := map[servingStack]bool{}
 	able := 0
 	binds := false
 	for _, r := range rivals {
@@ -84,7 +84,7 @@ func (c choice) regret(rivals []candidate, speed float64) (regret float64, asked
 			continue
 		}
 		able++
-		stacks[r.stack] = true
+		stacks[r.servingStack] = true
 		least = min(least, cost)
 		binds = binds || slices.ContainsFunc(r.measured, func(p point) bool { return p.speed < speed })
 	}

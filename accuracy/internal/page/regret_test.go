@@ -14,7 +14,7 @@ import (
 func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 	line := func(cost float64) curve { return curve{{100, 4 * cost}, {25, cost}} } // twice the cost at 50 tokens a second
 	on := func(gpu string, measured, predicted curve) candidate {
-		return candidate{contest: contest{stack: stack{gpu: gpu}}, measured: measured, predicted: predicted}
+		return candidate{loadedDeployment: loadedDeployment{servingStack: servingStack{gpu: gpu}}, measured: measured, predicted: predicted}
 	}
 	a, b := on("a", line(1), line(1)), on("b", line(1.5), line(2))
 	for name, c := range map[string]struct {
