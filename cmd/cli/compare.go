@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
@@ -289,7 +289,7 @@ func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page
 		return page.WriteMarkdown(w, tables)
 	}
 	file, ok := w.(*os.File)
-	return page.WriteText(w, tables, ok && isatty.IsTerminal(file.Fd()) && os.Getenv("NO_COLOR") == "")
+	return page.WriteText(w, tables, ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
 }
 
 func (f *compareFlags) vary(w, stderr io.Writer, paths [][]string) error {

@@ -6,10 +6,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
+	"golang.org/x/term"
 
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -24,7 +24,7 @@ type progress struct {
 // newProgress returns a bar that is visible only if w is a terminal and quiet is false.
 func newProgress(w io.Writer, quiet bool) *progress {
 	f, ok := w.(*os.File)
-	if quiet || !ok || !isatty.IsTerminal(f.Fd()) {
+	if quiet || !ok || !term.IsTerminal(int(f.Fd())) {
 		return &progress{}
 	}
 	return &progress{container: mpb.New(mpb.WithOutput(w), mpb.WithWidth(48))}
