@@ -24,23 +24,21 @@ const (
 
 // Tasks and the load.
 const (
-	Load                   = "load"
-	LoadAssumed            = "load.assumed"
-	LoadTaskS              = "load.task_s"
-	Saturated              = "saturated.state"
-	StandingQueue          = "standing_queue"
-	Tasks                  = "tasks"
-	TasksMeanInModelMs     = "tasks.mean_in_model_ms"
-	TasksMeanInToolsMs     = "tasks.mean_in_tools_ms"
-	TasksMeanMakespanMs    = "tasks.mean_makespan_ms"
-	TasksMeanWaitingMs     = "tasks.mean_waiting_ms"
-	TasksMeasured          = "tasks.measured_tasks"
-	TasksProfile           = "tasks.profile"
-	TasksProfileCutOffMs   = "tasks.profile.cut_off_ms"
-	TasksProfileUsers      = "tasks.profile.users"
-	TasksReleased          = "tasks.released"
-	TasksTargetsAttainment = "tasks.targets.attainment"
-	TasksPerHour           = "tasks.tasks_per_hour"
+	Load                 = "load"
+	LoadAssumed          = "load.assumed"
+	LoadTaskS            = "load.task_s"
+	Saturated            = "saturated.state"
+	Tasks                = "tasks"
+	TasksMeanInModelMs   = "tasks.mean_in_model_ms"
+	TasksMeanInToolsMs   = "tasks.mean_in_tools_ms"
+	TasksMeanMakespanMs  = "tasks.mean_makespan_ms"
+	TasksMeanWaitingMs   = "tasks.mean_waiting_ms"
+	TasksMeasured        = "tasks.measured_tasks"
+	TasksProfile         = "tasks.profile"
+	TasksProfileCutOffMs = "tasks.profile.cut_off_ms"
+	TasksProfileUsers    = "tasks.profile.users"
+	TasksReleased        = "tasks.released"
+	TasksPerHour         = "tasks.tasks_per_hour"
 )
 
 // Latencies and SLO attainment.
