@@ -8,93 +8,116 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// sizeRange is the block sizes that fit all rows so far.
+// sizeRange holds the block sizes with low <= size <= high.
 type sizeRange struct{ low, high int64 }
 
-// narrow keeps the sizes for which tokens/size equals blocks.
-func (r *sizeRange) narrow(tokens, blocks int64) {
-	if tokens >= r.low*(blocks+1) {
-		r.low = tokens/(blocks+1) + 1
+// narrow keeps the sizes at which the tokens fill exactly fullBlocks blocks:
+//
+//	size*fullBlocks <= tokens < size*(fullBlocks+1)
+func (r *sizeRange) narrow(tokens, fullBlocks int64) {
+	if tokens >= r.low*(fullBlocks+1) { // low breaks the right inequality
+		r.low = tokens/(fullBlocks+1) + 1
 	}
-	if tokens < r.high*blocks {
-		r.high = tokens / blocks
+	if tokens < r.high*fullBlocks { // high breaks the left one
+		r.high = tokens / fullBlocks
 	}
 }
 
-// best returns a size of the range, a power of two if possible; 0 if it is empty.
-func (r sizeRange) best() int64 {
+// likeliestSize returns the range's smallest power of two, or else its smallest size. It returns 0 for an empty range.
+func (r sizeRange) likeliestSize() int64 {
 	if r.low > r.high {
 		return 0
 	}
-	if power := int64(1) << bits.Len64(uint64(r.low-1)); power <= r.high {
-		return power
+
+	nextPowerOfTwo := int64(1) << bits.Len64(uint64(r.low-1))
+	if nextPowerOfTwo <= r.high {
+		return nextPowerOfTwo
 	}
 	return r.low
 }
 
-// sizeFit holds the block sizes that explain the number of ids in the rows of one or all files.
-type sizeFit struct {
-	file          *trace.Input
-	started, full sizeRange
+// sizeCandidates holds the block sizes that explain the number of ids in every row so far. Traces differ in
+// whether a partial last block has an id, so there is a range for each convention.
+type sizeCandidates struct {
+	file             *trace.Input // nil for the rows of all files
+	withPartialBlock sizeRange    // trace.CoverStarted: ids = ceil(tokens/size)
+	fullBlocksOnly   sizeRange    // trace.CoverFull: ids = floor(tokens/size)
 }
 
-func newSizeFit(file *trace.Input) sizeFit {
-	all := sizeRange{1, math.MaxInt32}
-	return sizeFit{file, all, all}
+func newSizeCandidates(file *trace.Input) sizeCandidates {
+	anySize := sizeRange{low: 1, high: math.MaxInt32}
+	return sizeCandidates{file: file, withPartialBlock: anySize, fullBlocksOnly: anySize}
 }
 
-func (s *sizeFit) add(tokens, ids int64) {
-	s.full.narrow(tokens, ids)
+func (c *sizeCandidates) addRow(tokens, numIDs int64) {
+	c.fullBlocksOnly.narrow(tokens, numIDs)
+
 	switch {
-	case tokens > 0 && ids > 0:
-		s.started.narrow(tokens-1, ids-1)
-	case tokens > 0 || ids > 0:
-		s.started.high = 0
+	case tokens > 0 && numIDs > 0:
+		// ceil(tokens/size) = floor((tokens-1)/size) + 1
+		c.withPartialBlock.narrow(tokens-1, numIDs-1)
+	case tokens > 0 || numIDs > 0:
+		// No size gives tokens without ids, or ids without tokens.
+		c.withPartialBlock.high = 0
 	}
 }
 
-// best returns the likeliest size and the blocks that ids then cover; 0 if no size fits.
-func (s *sizeFit) best() (size int64, cover string) {
-	started, full := s.started.best(), s.full.best()
-	onlyFullIsPowerOfTwo := full&(full-1) == 0 && started&(started-1) != 0
-	if full > 0 && (started == 0 || onlyFullIsPowerOfTwo) {
-		return full, trace.CoverFull
+// likeliestOptions returns the values for --block-size and --ids-cover. The size is 0 if none fits.
+func (c *sizeCandidates) likeliestOptions() (size int64, idsCover string) {
+	sizeWithPartial := c.withPartialBlock.likeliestSize()
+	sizeFullOnly := c.fullBlocksOnly.likeliestSize()
+
+	// CoverStarted is the default, so CoverFull must explain the rows better.
+	onlyFullFits := sizeFullOnly > 0 && sizeWithPartial == 0
+	onlyFullIsPowerOfTwo := isPowerOfTwo(sizeFullOnly) && !isPowerOfTwo(sizeWithPartial)
+	if onlyFullFits || onlyFullIsPowerOfTwo {
+		return sizeFullOnly, trace.CoverFull
 	}
-	return started, trace.CoverStarted
+	return sizeWithPartial, trace.CoverStarted
 }
 
-// sizeSearch finds the block size that explains the number of ids in every row.
+func isPowerOfTwo(n int64) bool { return n > 0 && n&(n-1) == 0 }
+
+// sizeSearch finds the block size to suggest when the chosen one does not explain the number of ids in every row.
 type sizeSearch struct {
-	all     sizeFit
-	files   []sizeFit // in the order of validation
-	misfits int       // rows that contradict the chosen size
+	allFiles   sizeCandidates
+	perFile    []sizeCandidates // in the order of validation
+	misfitRows int              // rows that contradict the chosen size
 }
 
-func newSizeSearch() sizeSearch { return sizeSearch{all: newSizeFit(nil)} }
+func newSizeSearch() sizeSearch { return sizeSearch{allFiles: newSizeCandidates(nil)} }
 
-func (s *sizeSearch) add(file *trace.Input, tokens, ids int64) {
-	i := len(s.files) - 1
-	for i >= 0 && s.files[i].file != file {
-		i--
-	}
-	if i < 0 {
-		i, s.files = len(s.files), append(s.files, newSizeFit(file))
-	}
-	s.all.add(tokens, ids)
-	s.files[i].add(tokens, ids)
+func (s *sizeSearch) addRow(file *trace.Input, tokens, numIDs int64) {
+	s.allFiles.addRow(tokens, numIDs)
+	s.candidatesFor(file).addRow(tokens, numIDs)
 }
 
-// withRemedy adds to err the options that fit all rows, or else two files with different block sizes.
+// candidatesFor returns a file's entry in perFile, and adds it if the file is new.
+func (s *sizeSearch) candidatesFor(file *trace.Input) *sizeCandidates {
+	for i := len(s.perFile) - 1; i >= 0; i-- {
+		if s.perFile[i].file == file {
+			return &s.perFile[i]
+		}
+	}
+
+	s.perFile = append(s.perFile, newSizeCandidates(file))
+	return &s.perFile[len(s.perFile)-1]
+}
+
+// withRemedy adds to err the options that fit all rows, or else the names of two files with different block sizes.
 func (s *sizeSearch) withRemedy(err error) error {
-	if size, cover := s.all.best(); size > 0 {
-		return usererr.Of(err).Advise("trace.block_size", "Use --block-size %d --ids-cover %s, which fits all rows.", size, cover)
+	if size, idsCover := s.allFiles.likeliestOptions(); size > 0 {
+		return usererr.Of(err).Advise("trace.block_size",
+			"Use --block-size %d --ids-cover %s, which fits all rows.", size, idsCover)
 	}
 
-	first, _ := s.files[0].best()
-	for _, other := range s.files[1:] {
-		if size, _ := other.best(); first > 0 && size > 0 && size != first {
+	first := s.perFile[0]
+	firstSize, _ := first.likeliestOptions()
+	for _, other := range s.perFile[1:] {
+		otherSize, _ := other.likeliestOptions()
+		if firstSize > 0 && otherSize > 0 && otherSize != firstSize {
 			return usererr.Of(err).Remedy("Merge the files with reprise trace mix, because %s has blocks of %d tokens and %s of %d.",
-				s.files[0].file.Name(), first, other.file.Name(), size)
+				first.file.Name(), firstSize, other.file.Name(), otherSize)
 		}
 	}
 	return err

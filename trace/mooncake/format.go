@@ -69,7 +69,7 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return nil, err
 	}
 	t, err := trace.OpenRows(inputs, f)
-	if err != nil && f.checker != nil && f.checker.sizes.misfits > 0 {
+	if err != nil && f.checker != nil && f.checker.sizes.misfitRows > 0 {
 		err = f.checker.sizes.withRemedy(err)
 	}
 	return t, err

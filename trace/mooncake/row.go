@@ -274,9 +274,9 @@ func (r *reader) checkBlockCount(w *row) {
 	if r.scan.Fault() != nil {
 		return
 	}
-	r.sizes.add(w.at.File, int64(w.input), int64(len(w.ids)))
+	r.sizes.addRow(w.at.File, int64(w.input), int64(len(w.ids)))
 	if int64(len(w.ids)) != blocks {
-		r.sizes.misfits++
+		r.sizes.misfitRows++
 		message := jsonrow.WrongBlockCount(len(w.ids), w.input, blocks, which, size)
 		r.scan.Refuse("hash_ids", human.Plural(len(w.ids), "id"), human.Plural(blocks, "id"), message)
 	}

@@ -107,7 +107,7 @@ func (c *census) add(w *row) {
 	} else if w.cached >= 0 {
 		c.firstHits.add(w)
 	}
-	if w.served.finish == trace.FinishFailed {
+	if w.result.finish == trace.FinishFailed {
 		c.failed++
 	}
 	if w.moreInput {

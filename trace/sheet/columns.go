@@ -326,7 +326,7 @@ func Sniff(head []byte) bool {
 
 // check refuses a header that lacks token counts or is ambiguous.
 func (c *columns) check(at trace.Place, head []byte) error {
-	if c.Column("hash_ids") >= 0 && !c.options.besideBlockIDs {
+	if c.Column("hash_ids") >= 0 && !c.options.timesOnly {
 		return at.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
 	}
 	for r := range roles {

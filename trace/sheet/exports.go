@@ -48,7 +48,7 @@ func (e exports) add(w *row) {
 		e[w.at.File] = one
 	}
 	hash := token.Key(uint64(w.input)<<32 | uint64(w.output))
-	for _, name := range []string{w.session, w.model, w.class, w.served.instance} {
+	for _, name := range []string{w.session, w.model, w.class, w.result.instance} {
 		hash = token.Chain(hash, token.Identity(name))
 	}
 	one.rows = append(one.rows, exportedRow{uint64(hash), w.request, w.timeMs, w.at.Line, one})

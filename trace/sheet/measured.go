@@ -293,8 +293,8 @@ func (m *measuring) duration(f *fileLayout, what measure, cells []string) float6
 	return float64(d) / float64(time.Millisecond)
 }
 
-// served is how a row's request was served.
-type served struct {
+// servingResult is how a row's request was served.
+type servingResult struct {
 	ttftMs, latencyMs float64 // NaN if unknown
 	instance          string
 	finish            string // "" if it completed
@@ -316,7 +316,7 @@ func (r *reader) measure(f *fileLayout, w *row, slab *trace.Slab) {
 		}
 		return ms
 	}
-	s := &w.served
+	s := &w.result
 	s.ttftMs = known(ttft, firstToken)
 	s.latencyMs = known(latency, end)
 	if perToken := m.duration(f, tpot, r.cells); math.IsNaN(s.latencyMs) && perToken > 0 && perToken < maxOffsetMs {
@@ -342,17 +342,17 @@ func lastTried(cell string) string {
 
 // record gives a call its outcome, and in a timed log the times that its row measured.
 func (w *row) record(n *trace.Node, isTimed bool, slab *trace.Slab) {
-	if !isTimed && w.served.finish == "" {
+	if !isTimed && w.result.finish == "" {
 		return
 	}
 	if n.Details == nil {
 		n.Details = slab.Details()
 	}
-	n.Details.Finish = w.served.finish
+	n.Details.Finish = w.result.finish
 	if !isTimed {
 		return
 	}
-	s, r := &w.served, slab.Recorded()
+	s, r := &w.result, slab.Recorded()
 	*r = trace.Recorded{
 		StartMs: w.timeMs, FirstTokenMs: w.timeMs + s.ttftMs, EndMs: w.timeMs + s.latencyMs,
 		Instance: s.instance, CachedTokens: max(0, min(w.cached, w.input)),

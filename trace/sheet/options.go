@@ -33,11 +33,11 @@ type Options struct {
 	// times and the counts of a published trace stay as they are.
 	Seconds bool
 
-	besideBlockIDs bool // another reader takes the rows' hash_ids
+	timesOnly bool // another reader takes the rows' hash_ids
 }
 
 // guesses reports whether gaps in the log are filled with their likeliest values.
-func (o *Options) guesses() bool { return !o.Plain && !o.Logged && !o.besideBlockIDs }
+func (o *Options) guesses() bool { return !o.Plain && !o.Logged && !o.timesOnly }
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.
 func Idle(blockSize int, ids, cover string) error {

@@ -35,7 +35,7 @@ type row struct {
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
 	request        uint64 // the same without the time
 	ownID          uint64 // hash of its request id alone
-	served         served
+	result         servingResult
 	traceID        uint64      // hashed; 0 without one
 	runs           []usage.Run // the calls of a response that has several
 	evidence       usage.Evidence

@@ -161,6 +161,6 @@ func TestMeasuredTimesJoinTheRowsOfAnotherReader(t *testing.T) {
 	expect.Same(t, "times", fmt.Sprint(timed.Report().Measured, r.StartMs, r.FirstTokenMs, r.EndMs, all[2].Nodes[0].Details == nil), "2 200 230 270 true")
 
 	task := call(1, 200)
-	timedRows{{line: 1, startMs: 199.9, cached: 1}, {line: 1, startMs: 200.005, cached: 2}}.attach(task, true)
+	timedRows{{line: 1, startMs: 199.9, cachedTokens: 1}, {line: 1, startMs: 200.005, cachedTokens: 2}}.attach(task, true)
 	expect.Same(t, "the row of its own file", task.Nodes[0].Details.Recorded.CachedTokens, 2)
 }

@@ -29,7 +29,7 @@ type stamps []stamped
 
 func (s *stamps) add(w *row) {
 	const most = 5000
-	times := &w.served
+	times := &w.result
 	if len(*s) == most || !(times.latencyMs > 0) || times.finish != "" || w.output < 2 {
 		return
 	}

@@ -253,9 +253,9 @@ func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T)
 
 	s = nil
 	for _, w := range []row{
-		{timeMs: 1, input: 50, cached: 20, output: 2, served: served{ttftMs: 98, latencyMs: 100}},
-		{timeMs: 2, input: 50, cached: -1, output: 2, served: served{ttftMs: 99, latencyMs: 100}},
-		{output: 1, served: served{latencyMs: 100}}, {output: 2}, {output: 2, served: served{latencyMs: 100, finish: trace.FinishFailed}},
+		{timeMs: 1, input: 50, cached: 20, output: 2, result: servingResult{ttftMs: 98, latencyMs: 100}},
+		{timeMs: 2, input: 50, cached: -1, output: 2, result: servingResult{ttftMs: 99, latencyMs: 100}},
+		{output: 1, result: servingResult{latencyMs: 100}}, {output: 2}, {output: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
 	} {
 		s.add(&w)
 	}
@@ -346,6 +346,6 @@ func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 		expect.Says(t, c, fmt.Sprint(map[bool]string{true: "as it was", false: "timed"}[got == trace.Trace(given)], err, given.Counts.Notes), c.want)
 	}
 	task := &trace.Task{ReleaseMs: 7, Nodes: []trace.Node{{Line: 1, Details: &trace.Details{Class: "a"}}}}
-	timedRows{{line: 1, startMs: 99, served: served{ttftMs: 2}}}.attach(task, false)
+	timedRows{{line: 1, startMs: 99, servingResult: servingResult{ttftMs: 2}}}.attach(task, false)
 	expect.Same(t, "in one file the line decides", fmt.Sprint(task.Nodes[0].Details.Recorded.FirstTokenMs, task.Nodes[0].Details.Class), "9a")
 }

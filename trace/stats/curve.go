@@ -15,12 +15,12 @@ type Curve struct {
 
 type point struct{ size, hits, slope int }
 
-// newCurve integrates slopes twice. slopes maps a cache size to the change in hits per added block.
-func newCurve(slopes map[int]int, blocks int) *Curve {
-	c := &Curve{blocks, []point{{slope: slopes[0]}}}
-	for _, size := range slices.Sorted(maps.Keys(slopes)) {
-		if p := c.points[len(c.points)-1]; size > 0 && slopes[size] != 0 {
-			c.points = append(c.points, point{size, p.hits + p.slope*(size-p.size), p.slope + slopes[size]})
+// newCurve integrates slopeChanges twice. It maps a cache size to the change, at that size, in hits per added block.
+func newCurve(slopeChanges map[int]int, blocks int) *Curve {
+	c := &Curve{blocks, []point{{slope: slopeChanges[0]}}}
+	for _, size := range slices.Sorted(maps.Keys(slopeChanges)) {
+		if p := c.points[len(c.points)-1]; size > 0 && slopeChanges[size] != 0 {
+			c.points = append(c.points, point{size, p.hits + p.slope*(size-p.size), p.slope + slopeChanges[size]})
 		}
 	}
 	return c

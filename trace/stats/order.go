@@ -42,8 +42,8 @@ const assumedTPOTMs = 20
 // prompts counts the prompts of a task, or queues them.
 func (c *collector) prompts(t *trace.Task) {
 	if c.sharing.Order == ByTask || math.IsNaN(t.ReleaseMs) {
-		for i, words := range c.blocks.Of(t) {
-			c.prompt(t, &t.Nodes[i], words)
+		for i, blockHashes := range c.blocks.Of(t) {
+			c.prompt(t, &t.Nodes[i], blockHashes)
 		}
 		return
 	}
@@ -66,9 +66,9 @@ func (c *collector) promptsBefore(ms float64) {
 	}
 }
 
-func (c *collector) prompt(t *trace.Task, n *trace.Node, words []uint64) {
-	words = tasks.SaltedBlocks(n, words)
-	reused := c.sharing.prompt(words, int(n.InputTokens), token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
+func (c *collector) prompt(t *trace.Task, n *trace.Node, blockHashes []uint64) {
+	blockHashes = tasks.SaltedBlocks(n, blockHashes)
+	reused := c.sharing.addPrompt(blockHashes, int(n.InputTokens), token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
 	if c.agents != nil {
 		c.agents.tokens(n, max(n.Keep, int32(reused)))
 	}

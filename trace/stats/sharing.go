@@ -32,75 +32,105 @@ type Cache struct {
 	HitRate float64 `json:"hit_rate"`
 }
 
-// sharingCount counts the hits of all cache sizes in one pass. An LRU cache has a block if fewer
-// blocks than its size were used since (Mattson et al., Evaluation techniques for storage hierarchies,
-// 1970). A prompt is a path in a trie, so the blocks last used by one prompt are consecutive, and so
-// are their reuse distances.
-type sharingCount struct {
+// sharingCounter counts the hits of all cache sizes in one pass. A block's reuse distance is the number of
+// distinct blocks used since its last use, and an LRU cache has the block if that is below the cache's size
+// (Mattson et al., Evaluation techniques for storage hierarchies, 1970). A prompt is a path in a trie, so
+// the blocks last used by one prompt are consecutive, and so are their reuse distances.
+type sharingCounter struct {
 	Sharing
-	trie     tasks.Trie[use]
-	lastUsed fenwick     // number of blocks last used by each prompt
-	slopes   map[int]int // see newCurve
-	found    []blockRun
+	trie               tasks.Trie[blockUsage]
+	blocksByLastPrompt fenwick     // for each prompt, the number of its blocks that no later prompt has used
+	slopeChanges       map[int]int // by cache size: the change in the hits that one more block of cache gains
+	hitRuns            []blockRun  // the hits of the current prompt, from its first block on
 }
 
-// use records the users of a run of blocks.
-type use struct {
-	prompt  int    // the latest
-	task    uint64 // the task of that prompt
-	tokens  int    // length of that task's longest prompt through the run
-	session uint64 // 0 if there were several
+// blockUsage records who has used the blocks of one node of the trie.
+type blockUsage struct {
+	lastPrompt      int // index in the order of arrival
+	lastTask        uint64
+	maxPromptTokens int    // lastTask's longest prompt through the node, since another task used it
+	session         uint64 // or severalSessions
 }
 
-type blockRun struct{ prompt, blocks int }
+const severalSessions = 0
 
-// prompt counts a prompt and returns the number of its tokens reused from the same task. A block that an
-// earlier prompt only started counts with the tokens that it had then.
-func (c *sharingCount) prompt(words []uint64, tokens int, task, session uint64) (reused int) {
-	if len(words) == 0 {
+// blockRun counts consecutive blocks that the same prompt used last.
+type blockRun struct{ lastPrompt, blocks int }
+
+// addPrompt counts a prompt and returns the number of its tokens reused from the same task. A block that an
+// earlier prompt filled only partly counts with the tokens that it had then.
+func (c *sharingCounter) addPrompt(blockHashes []uint64, tokens int, task, session uint64) (reusedTokens int) {
+	if len(blockHashes) == 0 {
 		return 0
 	}
-	me, depth := len(c.lastUsed), 0
-	c.found = c.found[:0]
-	hits := c.trie.Add(words, use{me, task, tokens, session}, func(blocks int, u *use) {
-		if n := len(c.found); n == 0 || c.found[n-1].prompt != u.prompt {
-			c.found = append(c.found, blockRun{prompt: u.prompt})
-		}
-		c.found[len(c.found)-1].blocks += blocks
-		depth += blocks
-		if u.task == task {
-			reused = min(depth*c.BlockSize, u.tokens, tokens)
-			u.tokens = max(u.tokens, tokens)
+
+	promptIndex := len(c.blocksByLastPrompt)
+	firstUsage := blockUsage{lastPrompt: promptIndex, lastTask: task, maxPromptTokens: tokens, session: session}
+	matchedBlocks := 0
+	c.hitRuns = c.hitRuns[:0]
+
+	// Visit the prefix that earlier prompts have used. The blocks after it get firstUsage.
+	hits := c.trie.Add(blockHashes, firstUsage, func(blocks int, usage *blockUsage) {
+		c.extendHitRuns(usage.lastPrompt, blocks)
+		matchedBlocks += blocks
+
+		if usage.lastTask == task {
+			reusedTokens = min(matchedBlocks*c.BlockSize, usage.maxPromptTokens, tokens)
+			usage.maxPromptTokens = max(usage.maxPromptTokens, tokens)
 		} else {
-			u.tokens = tokens
+			usage.maxPromptTokens = tokens
 		}
-		u.prompt, u.task = me, task
-		if u.session != session && u.session != 0 {
-			u.session, c.Shared = 0, c.Shared+blocks
+		usage.lastPrompt = promptIndex
+		usage.lastTask = task
+
+		if usage.session != session && usage.session != severalSessions {
+			usage.session = severalSessions
+			c.Shared += blocks
 		}
 	})
-	for _, s := range c.found { // latest prompt first, so no sum sees the changes before it
-		distance := c.Distinct - c.lastUsed.sum(s.prompt+1)
-		c.slopes[distance]++
-		c.slopes[distance+s.blocks]--
-		c.lastUsed.add(s.prompt, -s.blocks)
-	}
-	c.lastUsed.push(len(words))
-	c.Blocks = c.Blocks + len(words)
-	c.Hits = c.Hits + hits
-	c.Distinct = c.Distinct + len(words) - hits
-	return reused
+
+	c.countReuseDistances()
+	c.blocksByLastPrompt.push(len(blockHashes))
+
+	c.Blocks += len(blockHashes)
+	c.Hits += hits
+	c.Distinct += len(blockHashes) - hits
+	return reusedTokens
 }
 
-// sharing returns the figures, nil if there was no block.
-func (c *sharingCount) sharing(sizes []int) *Sharing {
+// extendHitRuns adds blocks to the last run, or starts a new one if another prompt used them last.
+func (c *sharingCounter) extendHitRuns(lastPrompt, blocks int) {
+	if n := len(c.hitRuns); n == 0 || c.hitRuns[n-1].lastPrompt != lastPrompt {
+		c.hitRuns = append(c.hitRuns, blockRun{lastPrompt: lastPrompt})
+	}
+	c.hitRuns[len(c.hitRuns)-1].blocks += blocks
+}
+
+// countReuseDistances adds hitRuns to the curve, and subtracts their blocks from the prompts that used them last.
+func (c *sharingCounter) countReuseDistances() {
+	// The runs go from later prompts to earlier ones, so no sum includes a count that this loop has changed.
+	for _, run := range c.hitRuns {
+		reuseDistance := c.Distinct - c.blocksByLastPrompt.sum(run.lastPrompt+1) // of the run's first block
+
+		// Each block of cache beyond that distance gains one hit, until the whole run fits.
+		c.slopeChanges[reuseDistance]++
+		c.slopeChanges[reuseDistance+run.blocks]--
+
+		c.blocksByLastPrompt.add(run.lastPrompt, -run.blocks)
+	}
+}
+
+// result returns the totals and the hits at each cache size, in blocks. It returns nil if no prompt had a block.
+func (c *sharingCounter) result(cacheSizes []int) *Sharing {
 	if c.Blocks == 0 {
 		return nil
 	}
-	s := c.Sharing
-	s.HitRate, s.Curve = float64(s.Hits)/float64(s.Blocks), newCurve(c.slopes, s.Blocks)
-	for _, size := range slices.Sorted(slices.Values(sizes)) {
-		s.Caches = append(s.Caches, s.Curve.At(size))
+
+	sharing := c.Sharing
+	sharing.HitRate = float64(sharing.Hits) / float64(sharing.Blocks)
+	sharing.Curve = newCurve(c.slopeChanges, sharing.Blocks)
+	for _, size := range slices.Sorted(slices.Values(cacheSizes)) {
+		sharing.Caches = append(sharing.Caches, sharing.Curve.At(size))
 	}
-	return &s
+	return &sharing
 }

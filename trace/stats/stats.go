@@ -95,7 +95,7 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 	c := collector{rate: newRate(t.Report()), lastMs: math.NaN(), textOnly: t.Header().TextOnly}
 	c.blocks.Size = o.BlockSize
 	c.sharing.BlockSize = o.BlockSize
-	c.sharing.slopes = map[int]int{}
+	c.sharing.slopeChanges = map[int]int{}
 	c.sharing.Order = cmp.Or(o.Order, defaultOrder(t.Header()))
 	if !t.Report().Independent {
 		c.agents = &agentCount{tools: map[string]*samples{}}
@@ -118,7 +118,7 @@ type collector struct {
 	input, output, turns, pauses, tool, wait, gaps samples
 	images, imageTokens                            samples
 	rate                                           *rateCount
-	sharing                                        sharingCount
+	sharing                                        sharingCounter
 	blocks                                         tasks.Blocks
 	queue                                          minheap.Of[prompt]
 	agents                                         *agentCount
@@ -200,7 +200,7 @@ func (c *collector) stats(o Options) *Stats {
 	s.Wait = c.wait.distribution()
 	s.Gaps = c.gaps.distribution()
 	s.Rate = c.rate.rate()
-	s.Sharing = c.sharing.sharing(o.CacheBlocks)
+	s.Sharing = c.sharing.result(o.CacheBlocks)
 	if c.agents != nil {
 		s.Agents = c.agents.agents(c.textOnly)
 	}

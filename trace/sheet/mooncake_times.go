@@ -1,0 +1,169 @@
+package sheet
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// WithTimes adds the measured times in the rows of inputs to t, which the Mooncake reader has made of
+// them. The requests stay as they are. It returns t itself if the rows have no such times, or if turns
+// wait for each other, because their ends would move the turns.
+func WithTimes(t trace.Trace, inputs []*trace.Input, o Options) (trace.Trace, error) {
+	userNamedColumns := o.Columns != Columns{}
+	if !t.Report().Independent {
+		if userNamedColumns {
+			message := usererr.New("%s does not apply", usererr.This).
+				Because("the measured times of Mooncake's sessions are not read").Remedy("Remove it.")
+			return nil, invalid.Setting("column", o.Columns, message)
+		}
+		return t, nil
+	}
+	if !userNamedColumns && !slices.ContainsFunc(inputs, o.findsTimesIn) {
+		return t, nil
+	}
+
+	// Read the files again, now only for their times.
+	o.Sharing = SharingNone
+	o.Milliseconds = true
+	o.timesOnly = true
+	timedTrace := &tasks.Derived{Head: t.Header(), Counts: *t.Report()}
+	rows, err := readTimes(inputs, o, &timedTrace.Counts)
+	if err != nil {
+		if userNamedColumns {
+			return nil, err
+		}
+
+		// The user did not ask for the times, and the trace works without them.
+		reason := strings.TrimSuffix(usererr.Of(err).OneLine(), ".")
+		addNote(t.Report(), &t.Report().Minor, "the measured times are not read: "+reason)
+		return t, nil
+	}
+
+	severalFiles := len(inputs) > 1
+	timedTrace.Open = func() (trace.Source, error) {
+		source, err := t.Tasks()
+		if err != nil {
+			return nil, err
+		}
+		return tasks.Map(source, func(task *trace.Task) bool {
+			rows.attach(task, severalFiles)
+			return true
+		}), nil
+	}
+	return timedTrace, nil
+}
+
+// findsTimesIn reports whether the first rows of an input have measured times.
+func (o Options) findsTimesIn(in *trace.Input) bool {
+	const maxRows = 16   // all of the head would slow down the opening of every Mooncake trace
+	head, _ := in.Head() // the Mooncake reader has reported any error
+	lines := bytes.SplitAfterN(head, []byte("\n"), maxRows+1)
+	if len(lines) > maxRows {
+		remainder := lines[maxRows]
+		head = head[:len(head)-len(remainder)]
+	}
+
+	headColumns := findColumns(head, &o, nil)
+	return headColumns != nil && headColumns.namesMeasuredTimes()
+}
+
+// timedRow holds what was measured for the request on one line of a file.
+type timedRow struct {
+	line         int32
+	cachedTokens int32
+	startMs      float64
+	servingResult
+}
+
+// timedRows are sorted by line.
+type timedRows []timedRow
+
+// readTimes reads the inputs as a request log, and notes in report which measurements they have.
+func readTimes(inputs []*trace.Input, o Options, report *trace.Report) (timedRows, error) {
+	logFormat, err := newFormat(inputs, o)
+	if err != nil {
+		return nil, err
+	}
+	log, err := logFormat.open(logFormat.order)
+	if err != nil {
+		return nil, err
+	}
+
+	rows := make(timedRows, 0, log.Report().Calls)
+	err = trace.Each(log, func(task *trace.Task) error {
+		request := &task.Nodes[0]
+		if recorded := tasks.Recorded(request); recorded != nil {
+			rows = append(rows, newTimedRow(request, recorded))
+		}
+		return nil
+	})
+	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.line, b.line) })
+
+	report.Measured = log.Report().Measured
+	for _, in := range inputs {
+		if layout := logFormat.files[in]; layout != nil {
+			layout.noteMeasures(report)
+		}
+	}
+	return rows, err
+}
+
+func newTimedRow(request *trace.Node, recorded *trace.Recorded) timedRow {
+	return timedRow{
+		line:         request.Line,
+		cachedTokens: recorded.CachedTokens,
+		startMs:      recorded.StartMs,
+		servingResult: servingResult{
+			ttftMs:    recorded.FirstTokenMs - recorded.StartMs,
+			latencyMs: recorded.EndMs - recorded.StartMs,
+			instance:  recorded.Instance,
+			finish:    request.Details.Finish,
+		},
+	}
+}
+
+// attach gives a task's request the measurements of its row, if there are any.
+func (rows timedRows) attach(task *trace.Task, severalFiles bool) {
+	request := &task.Nodes[0]
+	startMs := task.ReleaseMs
+	match := rows.find(request.Line, startMs, severalFiles)
+	if match == nil {
+		return
+	}
+
+	if request.Details == nil {
+		request.Details = &trace.Details{}
+	}
+	request.Details.Recorded = &trace.Recorded{
+		StartMs:      startMs,
+		FirstTokenMs: startMs + match.ttftMs,
+		EndMs:        startMs + match.latencyMs,
+		Instance:     match.instance,
+		CachedTokens: match.cachedTokens,
+	}
+	request.Details.Finish = match.finish
+}
+
+// find returns the row of a line, or nil. Line numbers repeat among several files, so there the start must match too.
+func (rows timedRows) find(line int32, startMs float64, severalFiles bool) *timedRow {
+	const toleranceMs = 0.01
+	first, _ := slices.BinarySearchFunc(rows, line, func(r timedRow, line int32) int {
+		return cmp.Compare(r.line, line)
+	})
+
+	for i := first; i < len(rows) && rows[i].line == line; i++ {
+		fromOtherFile := severalFiles && math.Abs(rows[i].startMs-startMs) > toleranceMs
+		if !fromOtherFile {
+			return &rows[i]
+		}
+	}
+	return nil
+}
