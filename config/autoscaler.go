@@ -16,87 +16,124 @@ import (
 
 const scalingKey = "cluster.scaling.policy"
 
-// poolRoles lists the roles that the pools of a fleet's text can have.
+// poolRoles lists the roles that the pools of a script or a deployment can have. An aggregated pool has "".
 var poolRoles = []string{"", servercmd.Prefill, servercmd.Decode}
 
-// readAutoscaler gives a pool the autoscaler of its files, unless the configuration has its own. The
-// note is for the runs that end up without one.
-func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
-	if !a.Varies() {
-		return
-	}
-	p, why := &r.fleet.Pools[i], a.NotModelled
-	var model *arch.Model // without one, the data-parallel ranks of an MoE model may count as engines
-	if a.IsPlanner {      // [Config.settlePlanner] judges those ranks
-		model, _ = r.c.loader.Model(r.final.Latency.ModelName)
-	}
-	if t, err := p.Translate(model); why == nil && err == nil && t.Replicas > 1 {
-		why = errors.New("each of its servers starts several engines")
-	}
-	key, where := poolKey(p.Role, scalingKey), filepath.Base(r.where(a.At)) // results do not depend on the folder
-	if why != nil {
-		r.note(key, fixedFleetNote, where, why, describeScaling)
+// readAutoscaler gives a pool the autoscaler of the deployment's files, unless it cannot be simulated or the
+// configuration replaces it.
+func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autoscaler) {
+	if !autoscaler.Varies() {
 		return
 	}
 
-	remedy := followAutoscaler
-	if a.NeedsOverrides {
-		remedy = describeScaling
-	}
-	r.note(key, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", where, remedy)
-	k := &r.c.Cluster
-	ownPools := p.Role == "" && (k.Buckets != nil || k.paired())
-	// One Planner sizes all pools, so a policy for any of them replaces it.
-	if k.Scaling.Policy != fleet.None || ownPools || a.IsPlanner && scales(r.c.pools(), scalingKey) {
+	role := r.fleet.Pools[poolIndex].Role
+	policyKey := poolKey(role, scalingKey)
+	location := filepath.Base(r.where(autoscaler.At)) // results must not depend on the folder
+	if obstacle := r.autoscalerObstacle(poolIndex, autoscaler); obstacle != nil {
+		r.note(policyKey, fixedFleetNote, location, obstacle, describeScaling)
 		return
 	}
-	r.sharesAutoscaler = a.IsPlanner
-	for _, s := range a.Settings {
-		r.add(i, a.At, s)
+
+	// A later argument may still fix the pool's size. This note is shown only if the run ends up without an autoscaler.
+	remedy := followAutoscaler
+	if autoscaler.NeedsOverrides {
+		remedy = describeScaling
 	}
-	if a.OlderVersion != "" {
-		r.remark("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.", a.OlderVersion)
+	r.note(policyKey, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", location, remedy)
+
+	if r.configReplacesAutoscaler(role, autoscaler) {
+		return
+	}
+
+	r.sharesAutoscaler = autoscaler.IsPlanner
+	for _, setting := range autoscaler.Settings {
+		r.add(poolIndex, autoscaler.At, setting)
+	}
+	if autoscaler.OlderVersion != "" {
+		r.remark("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
+			autoscaler.OlderVersion)
 	}
 }
 
-// fixedFleetNote says why the autoscaler at some place of the files is not simulated, and gives advice.
+// autoscalerObstacle returns the reason why a pool's autoscaler cannot be simulated, or nil.
+func (r *fleetReader) autoscalerObstacle(poolIndex int, autoscaler *manifest.Autoscaler) error {
+	// Without a model, the data-parallel ranks of an MoE model may count as engines. For the Planner they
+	// must not, because [Config.settlePlanner] checks those ranks later.
+	var model *arch.Model
+	if autoscaler.IsPlanner {
+		model, _ = r.config.loader.Model(r.final.Latency.ModelName)
+	}
+
+	translation, err := r.fleet.Pools[poolIndex].Translate(model)
+	if autoscaler.NotModelled == nil && err == nil && translation.Replicas > 1 {
+		return errors.New("each of its servers starts several engines")
+	}
+	return autoscaler.NotModelled
+}
+
+// configReplacesAutoscaler reports whether the configuration has a scaling policy or pools that take the place of
+// the deployment's autoscaler for a role.
+func (r *fleetReader) configReplacesAutoscaler(role string, autoscaler *manifest.Autoscaler) bool {
+	cluster := &r.config.Cluster
+	splitsAggregatedPool := role == "" && (cluster.Buckets != nil || cluster.paired())
+	if cluster.Scaling.Policy != fleet.None || splitsAggregatedPool {
+		return true
+	}
+
+	// One Planner sizes all pools, so a policy for any of them replaces it.
+	return autoscaler.IsPlanner && hasAutoscaler(r.config.pools(), scalingKey)
+}
+
+// fixedFleetNote takes an autoscaler's place in the files, the reason why it is not simulated, and a remedy.
 const fixedFleetNote = "An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s."
 
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
 func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }
 
-// scales reports whether a pool for which a key stands has an autoscaler.
-func scales(pools []*pool, key string) bool {
+// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingKey] applies to all pools.
+func hasAutoscaler(pools []*pool, policyKey string) bool {
 	return slices.ContainsFunc(pools, func(p *pool) bool {
-		concerned := key == scalingKey || key == p.section()+".scaling.policy"
-		return concerned && p.Cluster.Scaling.Policy != fleet.None
+		keyApplies := policyKey == scalingKey || policyKey == p.section()+".scaling.policy"
+		return keyApplies && p.Cluster.Scaling.Policy != fleet.None
 	})
 }
 
-// yieldAutoscaler takes back the autoscaler of a deployment's files, if a key that the user has assigned
-// fixes the size of its pool or names another policy.
-func (s serverKeySync) yieldAutoscaler(assigned string) {
-	i := slices.IndexFunc(poolRoles, func(role string) bool {
-		return assigned == poolKey(role, countKey) || assigned == poolKey(role, scalingKey)
-	})
-	if i < 0 || s.command == nil || s.c.restatesPlanner() {
+// dropOverriddenAutoscaler resets the scaling keys that a deployment's files have set, if the key that the user has
+// assigned fixes the size of their pool or names another policy.
+func (s serverKeySync) dropOverriddenAutoscaler(assignedKey string) {
+	role, sizesPool := roleSizedBy(assignedKey)
+	if !sizesPool || s.command == nil || s.config.restatesPlanner() {
 		return
 	}
-	isShared := s.c.Cluster.Scaling.Policy == "planner"
+
+	// A key of the prefill or decode pool leaves the other pool's autoscaler alone, unless both share the Planner.
+	affectsAllPools := role == "" || s.config.Cluster.Scaling.Policy == "planner"
 	for _, key := range s.record().Keys {
-		ofOtherPool := i > 0 && !isShared && !keys.Within(key, "cluster."+poolRoles[i])
-		if strings.Contains(key, ".scaling.") && key != assigned && !ofOtherPool {
-			s.c.reading.Forget(key)
-			s.c.reset(key)
+		inAffectedPool := affectsAllPools || keys.Within(key, "cluster."+role)
+		if inAffectedPool && strings.Contains(key, ".scaling.") && key != assignedKey {
+			s.config.keyTracker.Forget(key)
+			s.config.reset(key)
 		}
 	}
 }
 
-// forgetAutoscaler drops the notes on an autoscaler in a section that a search has cleared.
-func (s serverKeySync) forgetAutoscaler(section string) {
-	if s.command == nil || section != "cluster.scaling" {
+// roleSizedBy returns the role of the pool whose number of instances or scaling policy a key sets.
+func roleSizedBy(key string) (string, bool) {
+	for _, role := range poolRoles {
+		if key == poolKey(role, countKey) || key == poolKey(role, scalingKey) {
+			return role, true
+		}
+	}
+	return "", false
+}
+
+// dropAutoscalerNotes drops the notes on autoscalers if the section that a search has cleared is cluster.scaling.
+func (s serverKeySync) dropAutoscalerNotes(clearedSection string) {
+	if s.command == nil || clearedSection != "cluster.scaling" {
 		return
 	}
+
+	// Other copies of the configuration share the command and its notes.
 	s.command = new(*s.command)
 	s.command.Notes = maps.Clone(s.command.Notes)
 	maps.DeleteFunc(s.command.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })

@@ -27,7 +27,7 @@ func LoadBase(s Sources) (*Base, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Base{c}, c.reading.Err()
+	return &Base{c}, c.keyTracker.Err()
 }
 
 // ReadAxes reads a file that maps the axes of a grid to their values.
@@ -45,7 +45,7 @@ func ReadAxes(path string) ([]keys.Axis, error) {
 
 func (b *Base) copy() *Base {
 	c := new(keys.Copy(*b.c))
-	c.reading = b.c.reading.Fork(c)
+	c.keyTracker = b.c.keyTracker.Fork(c)
 	return &Base{c}
 }
 
@@ -54,34 +54,34 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.copy()
 	c := next.c
 	for _, a := range set {
-		before := c.reading
+		before := c.keyTracker
 		if a.File() != "" {
 			before = before.Fork(c)
 		}
-		path := c.reading.Apply(a)
+		path := c.keyTracker.Apply(a)
 		c.servers().yieldTo(path, true)
 		if a.File() == "" {
 			continue
 		}
 		c.anchor(func(key string) string {
 			was, _ := before.Written(key)
-			if is, _ := c.reading.Written(key); is != was {
+			if is, _ := c.keyTracker.Written(key); is != was {
 				return input.Dir(a.File())
 			}
 			return ""
 		})
 	}
 	c.applyDescriptions()
-	return next, c.reading.Err()
+	return next, c.keyTracker.Err()
 }
 
 // Without returns a copy of b in which the keys are not set.
 func (b *Base) Without(paths ...string) *Base {
 	next := b.copy()
 	for _, path := range paths {
-		next.c.reading.Forget(path)
+		next.c.keyTracker.Forget(path)
 		next.c.reset(path)
-		next.c.servers().forgetAutoscaler(path)
+		next.c.servers().dropAutoscalerNotes(path)
 	}
 	return next
 }
@@ -103,14 +103,14 @@ func (b *Base) Loader() *predict.Loader { return b.c.loader }
 func (b *Base) NameOf(key string) string { return b.c.nameOf(key) }
 
 func (c *Config) nameOf(key string) string {
-	if o, _ := c.reading.Written(key); o.Kind == keys.Flag && tunable.StandsFor(o.At, key) {
+	if o, _ := c.keyTracker.Written(key); o.Kind == keys.Flag && tunable.StandsFor(o.At, key) {
 		return o.At
 	}
 	return key
 }
 
 // Mentions reports whether a key, or one below it, is set.
-func (b *Base) Mentions(key string) bool { return b.c.reading.Mentions(key) }
+func (b *Base) Mentions(key string) bool { return b.c.keyTracker.Mentions(key) }
 
 // Fixes reports whether the user chose a key. A server's command line only supplies defaults, and a
 // run.json also lists the keys that nobody chose.
@@ -120,7 +120,7 @@ func (b *Base) Fixes(key string) bool {
 		return false
 	}
 	within := func(other string) bool { return keys.Within(other, key) }
-	return c.earlier == nil || slices.ContainsFunc(slices.Concat(c.reading.Overrides(), keys.Diff(new(Defaults()), c)), within)
+	return c.earlier == nil || slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
 }
 
 // Given lists the keys to which the user gave another value than the default, in arguments and in a
@@ -129,7 +129,7 @@ func (b *Base) Given() (inArguments, inFile []string) {
 	changed := keys.Diff(new(Defaults()), b.c)
 	for _, l := range b.Leaves() {
 		key := listItem.ReplaceAllString(l.Path, "")
-		o, _ := b.c.reading.Written(l.Path)
+		o, _ := b.c.keyTracker.Written(l.Path)
 		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
 		switch {
 		case !isChanged, b.c.ofServer(l.Path), o.Kind == keys.Server, o.Kind == keys.Varied, o.Kind == keys.Code:
@@ -147,16 +147,16 @@ var listItem = regexp.MustCompile(`\.\d+(\..*)?$`)
 
 // Changes lists the keys that [Base.With] has set since b was made from an earlier one, with their values.
 func (b *Base) Changes(earlier *Base) []keys.Leaf {
-	return slices.DeleteFunc(b.c.reading.Leaves(), func(l keys.Leaf) bool {
-		is, _ := b.c.reading.Written(l.Path)
-		was, written := earlier.c.reading.Written(l.Path)
+	return slices.DeleteFunc(b.c.keyTracker.Leaves(), func(l keys.Leaf) bool {
+		is, _ := b.c.keyTracker.Written(l.Path)
+		was, written := earlier.c.keyTracker.Written(l.Path)
 		return written && is == was
 	})
 }
 
 // Leaves lists the keys that are set, with their values. It leaves out the defaults that a run.json lists.
 func (b *Base) Leaves() []keys.Leaf {
-	return slices.DeleteFunc(b.c.reading.Leaves(), func(l keys.Leaf) bool {
+	return slices.DeleteFunc(b.c.keyTracker.Leaves(), func(l keys.Leaf) bool {
 		unset, known := keys.Lookup(new(Defaults()), l.Path)
 		replacesFlag := slices.ContainsFunc(b.c.serverText.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
 		replacesVersion := l.Path == deploy.AsyncKey &&
@@ -191,7 +191,7 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 	before := c.Trace
 	t, err := c.openTrace()
 	for _, key := range keys.Diff(before, c.Trace) {
-		c.reading.Mark("trace."+key, keys.Origin{})
+		c.keyTracker.Mark("trace."+key, keys.Origin{})
 	}
 	return t, c.located(err)
 }

@@ -41,9 +41,9 @@ func (c *Config) deriveHostRates() {
 func (c *Config) keepHostRates(derived []string) {
 	switch cache := &c.Cluster.Cache; {
 	case !cache.Host() && cache.L1GBps == cluster.CacheDefaults().L1GBps: // it had no rate in use
-		c.reading.Forget(hostRateKey)
+		c.keyTracker.Forget(hostRateKey)
 	case cache.Host() && derived != nil && !c.wrote(storeRateKey):
-		c.reading.Mark(storeRateKey, c.earlier.origin())
+		c.keyTracker.Mark(storeRateKey, c.earlier.origin())
 	}
 }
 
@@ -55,20 +55,20 @@ func (s serverKeySync) resizeHostCache(assigned string) {
 	if s.fleet == nil || !slices.Contains(sizes, common) {
 		return
 	}
-	if !s.c.wrote(tunable.HostGiB) || !s.c.ofServer(tunable.HostGiB) {
+	if !s.config.wrote(tunable.HostGiB) || !s.config.ofServer(tunable.HostGiB) {
 		return
 	}
 	gib := s.fleet.Pools[0].Command().HostGiBPerGPU()
 	for _, key := range sizes {
-		if own := poolKey(servercmd.Prefill, key); s.c.reading.Wrote(own) {
+		if own := poolKey(servercmd.Prefill, key); s.config.keyTracker.Wrote(own) {
 			key = own
 		}
-		if size, exists := keys.Lookup(s.c, key); exists {
+		if size, exists := keys.Lookup(s.config, key); exists {
 			gib *= float64(max(1, size.Int()))
 		}
 	}
 	if gib > 0 {
-		s.c.Cluster.Cache.L1GiB = gib
+		s.config.Cluster.Cache.L1GiB = gib
 	}
 }
 

@@ -105,7 +105,7 @@ func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
 // run differs from that text.
 type serverKeySync struct {
 	*serverText
-	c *Config
+	config *Config
 }
 
 func (c *Config) servers() serverKeySync { return serverKeySync{&c.serverText, c} }
@@ -197,11 +197,11 @@ func (s serverKeySync) undo() {
 				key = section
 			}
 		}
-		s.c.reading.Forget(key)
-		s.c.reset(key)
+		s.config.keyTracker.Forget(key)
+		s.config.reset(key)
 	}
-	if e := s.c.Latency.Experts; e != nil && *e == (latency.Experts{}) {
-		s.c.Latency.Experts = nil
+	if e := s.config.Latency.Experts; e != nil && *e == (latency.Experts{}) {
+		s.config.Latency.Experts = nil
 	}
 }
 
@@ -221,8 +221,8 @@ func (s serverKeySync) record() *rundir.ServerCommand {
 }
 
 func (s serverKeySync) isOverridden(key string) bool {
-	_, exists := keys.Lookup(s.c, key)
-	o, written := s.c.reading.Written(key)
+	_, exists := keys.Lookup(s.config, key)
+	o, written := s.config.keyTracker.Written(key)
 	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, o.Kind)
 }
 
@@ -233,22 +233,22 @@ func (s serverKeySync) yieldTo(assigned string, inPools bool) {
 		return
 	}
 	for _, role := range poolRoles {
-		if key := poolKey(role, assigned); inPools && s.Engine != "" && key != assigned && s.c.wrote(key) && s.c.ofServer(key) {
-			s.c.reading.Forget(key)
-			s.c.reset(key)
+		if key := poolKey(role, assigned); inPools && s.Engine != "" && key != assigned && s.config.wrote(key) && s.config.ofServer(key) {
+			s.config.keyTracker.Forget(key)
+			s.config.reset(key)
 		}
 	}
-	if assigned == tunable.Engine && s.Engine != "" && s.Engine != s.c.Engine.Backend {
+	if assigned == tunable.Engine && s.Engine != "" && s.Engine != s.config.Engine.Backend {
 		for _, key := range s.record().Keys {
-			if !s.c.takes(inCommon(key), s.Engine) {
-				s.c.unset(key)
+			if !s.config.takes(inCommon(key), s.Engine) {
+				s.config.unset(key)
 			}
 		}
 	}
-	if assigned == tunable.Model && inPools && s.origin != keys.Described && s.c.ofServer(checkpointKey) {
-		s.c.unset(checkpointKey)
+	if assigned == tunable.Model && inPools && s.origin != keys.Described && s.config.ofServer(checkpointKey) {
+		s.config.unset(checkpointKey)
 	}
-	s.yieldAutoscaler(assigned)
+	s.dropOverriddenAutoscaler(assigned)
 	s.resizeHostCache(assigned)
 }
 
@@ -307,7 +307,7 @@ func (s serverKeySync) findings(pools []*pool) (found metrics.Findings) {
 		return nil
 	}
 	unmodelled := s.unmodelled(pools)
-	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.c.Engine.EnablePrefixCaching {
+	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.config.Engine.EnablePrefixCaching {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
 		found.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
@@ -338,7 +338,7 @@ func (s serverKeySync) findings(pools []*pool) (found metrics.Findings) {
 	if targets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)
 	}
-	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && scales(pools, key) })
+	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && hasAutoscaler(pools, key) })
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
 			weight := metrics.Caution
@@ -356,8 +356,8 @@ func (s serverKeySync) findings(pools []*pool) (found metrics.Findings) {
 
 // countSearched reports whether a search chose the number of instances, and not the user.
 func (s serverKeySync) countSearched() bool {
-	return slices.ContainsFunc(s.c.reading.Overrides(), func(key string) bool {
-		o, _ := s.c.reading.Written(key)
+	return slices.ContainsFunc(s.config.keyTracker.Overrides(), func(key string) bool {
+		o, _ := s.config.keyTracker.Written(key)
 		return strings.HasSuffix(key, ".num_instances") && o.Kind == keys.Searched
 	})
 }

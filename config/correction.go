@@ -65,7 +65,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 				key = strings.TrimPrefix(key, own.key+".")
 			}
 		}
-		o, _ := c.reading.Written(l.Path)
+		o, _ := c.keyTracker.Written(l.Path)
 		isOfRouter := keys.Within(inCommon(key), "cluster.router")
 		isOfFleet := key == countKey || isOfRouter && !(hasRouter && c.ofServer(key))
 		if describesServers(key) && !isOfFleet && o.Kind != keys.Searched {
@@ -104,7 +104,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 func (c *Config) correctionPaths() map[string]string {
 	paths := map[string]string{}
 	add := func(section string, l latency.Settings) {
-		o, _ := c.reading.Written(section + "latency.path")
+		o, _ := c.keyTracker.Written(section + "latency.path")
 		isRepeated := o.Kind == keys.File && c.serverText.origin == keys.File
 		if card := c.loader.CorrectionOf(l); card != nil && card.Description != nil && !isRepeated {
 			paths[section] = l.Path
@@ -133,7 +133,7 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 	if err != nil {
 		damaged := usererr.New("the description of the servers in %s is invalid (%w)", path, err).
 			Remedy("Write the file again with reprise fit.")
-		c.reading.Check(&setting.Error{Field: "latency.path", Cause: damaged})
+		c.keyTracker.Check(&setting.Error{Field: "latency.path", Cause: damaged})
 		return &reportedSettings{}
 	}
 	d.keys = stored.Keys

@@ -20,8 +20,8 @@ func (b *Base) AsDeployed() (*Base, error) {
 	}
 	var given []string
 	var kept Sources
-	for _, l := range b.c.reading.Leaves() {
-		o, _ := b.c.reading.Written(l.Path)
+	for _, l := range b.c.keyTracker.Leaves() {
+		o, _ := b.c.keyTracker.Written(l.Path)
 		isVariedGPU := o.Kind == keys.Varied && l.Path == tunable.GPU
 		isArgument := o.Kind == keys.Argument || o.Kind == keys.Flag || isVariedGPU
 		if !isArgument || !withinAny(l.Path, "engine", "latency", "cluster") {
@@ -50,7 +50,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 		for _, l := range c.earlier.leaves {
 			isGiven := withinAny(inCommon(l.Path), given...) || withinAny(l.Path, given...)
 			if isGiven || !c.wrote(l.Path) && c.ofServer(l.Path) {
-				c.reading.SetAs(keys.Server, c.earlier.file, l.Path+"="+string(l.Value))
+				c.keyTracker.SetAs(keys.Server, c.earlier.file, l.Path+"="+string(l.Value))
 			}
 		}
 		c.servers().resizeHostCache(tunable.TensorParallel)
@@ -60,7 +60,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	}
 	c.applyArguments(&kept)
 	c.applyDescriptions()
-	return next, c.reading.Err()
+	return next, c.keyTracker.Err()
 }
 
 func withinAny(key string, sections ...string) bool {
@@ -103,14 +103,14 @@ func (s serverKeySync) changedBy(path string, more map[string]json.RawMessage) b
 			return false
 		case section != "" && !slices.ContainsFunc(s.command.Keys, func(own string) bool { return keys.Within(commonKey(p.Role, own), section) }):
 			return true
-		case keys.Within(key, "engine") && s.c.Engine.Backend != command.Engine():
+		case keys.Within(key, "engine") && s.config.Engine.Backend != command.Engine():
 			return true
 		}
 		settings := map[string]json.RawMessage{}
 		for path, value := range more {
 			settings[commonKey(p.Role, path)] = value
 		}
-		for _, l := range s.c.reading.Leaves() {
+		for _, l := range s.config.keyTracker.Leaves() {
 			settings[commonKey(p.Role, l.Path)] = l.Value
 		}
 		return command.HasFlagFor(key, settings)
@@ -121,7 +121,7 @@ func (s serverKeySync) changedBy(path string, more map[string]json.RawMessage) b
 // command does not, unless it balances its own ranks. Nor do a deployment's files without a router, which often
 // lives in other files.
 func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
-	if s.c.Cluster.Router.Mode == routing.Program {
+	if s.config.Cluster.Router.Mode == routing.Program {
 		return false
 	}
 	if router := s.fleet.Router; router != nil {
@@ -143,7 +143,7 @@ func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
 	for _, flag := range s.command.Unmodelled {
 		open = append(open, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
 	}
-	if m, err := s.c.loader.Model(command.Model()); err != nil || checkpoint.Inferred(command.Model(), m) {
+	if m, err := s.config.loader.Model(command.Model()); err != nil || checkpoint.Inferred(command.Model(), m) {
 		open = append(open, "latency.model_name", "latency.weights")
 	}
 	return withinAny(key, slices.DeleteFunc(open, func(section string) bool { return section == "" })...)

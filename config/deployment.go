@@ -129,9 +129,9 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 		if d.Sites[i].GPU == "" && !r.final.namesGPU() {
 			r.miss(p.Role, servercmd.Gap{Key: gpuKey, Subject: "the GPU", Cause: "no node selector names a GPU of the catalogue", Word: command.Start()})
 		}
-		own, _ := r.c.modelOf(command)
+		own, _ := r.config.modelOf(command)
 		name := cmp.Or(own, r.final.Latency.ModelName)
-		if _, err := r.c.loader.Model(name); err != nil {
+		if _, err := r.config.loader.Model(name); err != nil {
 			word := command.ModelWord()
 			cause := strconv.Quote(name) + ` is neither in "reprise catalog models" nor a checkpoint on this machine`
 			if why := modelname.NotCovered(name); why != "" {

@@ -18,7 +18,7 @@ type derivation struct {
 
 // Derivations explains the settings that follow from the servers' descriptions, the backend and the hardware, one per line.
 func (c *Config) Derivations() (lines []string) {
-	if c.reading != nil {
+	if c.keyTracker != nil {
 		lines = c.sourceLines()
 	}
 	seen := map[string]bool{}

@@ -86,7 +86,7 @@ func (c *Config) applyDescriptions() {
 // states reports whether an input above the descriptions gives a value to a key, or to one below it.
 func (c *Config) states(key string) bool {
 	v, exists := keys.Lookup(c, key)
-	return exists && !v.IsZero() && c.reading.States(key)
+	return exists && !v.IsZero() && c.keyTracker.States(key)
 }
 
 // stated returns the text that such an input gives to a key, or "".
@@ -97,8 +97,8 @@ func (c *Config) stated(key string) string {
 
 // retractDescriptions takes back all that [Config.applyDescriptions] did.
 func (c *Config) retractDescriptions() {
-	for _, l := range c.reading.Leaves() {
-		if o, _ := c.reading.Written(l.Path); o.Kind == keys.Described {
+	for _, l := range c.keyTracker.Leaves() {
+		if o, _ := c.keyTracker.Written(l.Path); o.Kind == keys.Described {
 			c.unset(l.Path)
 		}
 	}
@@ -129,7 +129,7 @@ func (c *Config) supply(d *reportedSettings, section string) {
 		hasCounts := key == countKey && (c.Cluster.Buckets != nil || c.Cluster.paired())
 		isForAllPools := section != "" && !withinAny(key, "engine", "latency")
 		if !isTaken(section+key) && !isTaken(inCommon(key)) && !hasCounts && !isForAllPools {
-			c.reading.SetAs(keys.Described, d.name, section+key+"="+string(d.keys[key]))
+			c.keyTracker.SetAs(keys.Described, d.name, section+key+"="+string(d.keys[key]))
 			supplied = append(supplied, key)
 		}
 	}
@@ -200,8 +200,8 @@ func (d *reportedSettings) inPools(paired bool) *reportedSettings {
 // sourceLines says for each description of the servers what the configuration has from it.
 func (c *Config) sourceLines() (lines []string) {
 	bySource := map[string]map[string]json.RawMessage{}
-	for _, l := range c.reading.Leaves() {
-		o, _ := c.reading.Written(l.Path)
+	for _, l := range c.keyTracker.Leaves() {
+		o, _ := c.keyTracker.Written(l.Path)
 		if o.Kind != keys.Described {
 			o.At = c.serverText.name
 		}

@@ -51,7 +51,7 @@ func (s serverKeySync) applyLog(given *Sources, path string) error {
 	r.fleet = d.text.fleet
 	r.noteLog(report, d)
 	s.Cache = d.text.Cache
-	s.c.described.drafts = d.drafts
+	s.config.described.drafts = d.drafts
 	return r.apply()
 }
 
@@ -129,8 +129,8 @@ func (c *Config) supplyAcceptance() {
 	d := c.described.drafts
 	s := c.Engine.Speculative
 	isLogged := d != nil && s != nil && s.Method == d.method && s.NumTokens > 0
-	if isLogged && !c.reading.Mentions(key) {
-		c.reading.SetAs(keys.Described, d.name, key+"="+string(ratesFor(s.NumTokens, d.rates)))
+	if isLogged && !c.keyTracker.Mentions(key) {
+		c.keyTracker.SetAs(keys.Described, d.name, key+"="+string(ratesFor(s.NumTokens, d.rates)))
 	}
 }
 

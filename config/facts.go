@@ -19,7 +19,7 @@ func (s serverKeySync) facts(job metrics.Pool) (f deploy.Facts) {
 		f.AttentionBackend = command.Value("attention-backend")
 		f.Version = cmp.Or(when(s.origin != keys.Described, command.Version), s.Version)
 	}
-	if rules, _ := rulesFor(s.c.Engine.Backend, f.Version); rules != s.c.Engine.Rules {
+	if rules, _ := rulesFor(s.config.Engine.Backend, f.Version); rules != s.config.Engine.Rules {
 		f.Version = ""
 	}
 	f.Behaviour = s.behaviour(job)
@@ -30,10 +30,10 @@ func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 	command := s.commandFor(job)
 	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
 	hasOptions := command != nil && command.UnreadOptions()
-	hasDefaultGraphs := optional.Or(s.c.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
-	b.Unpadded = s.c.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
+	hasDefaultGraphs := optional.Or(s.config.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
+	b.Unpadded = s.config.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
 	// Beside a correction, whose command is the one that stays, a report of all arguments still decides.
-	if report := s.c.described.report; s.origin == keys.Described && report != nil && report.whole {
+	if report := s.config.described.report; s.origin == keys.Described && report != nil && report.whole {
 		s.serverText = &report.text
 		command = s.commandFor(job)
 	}
@@ -41,7 +41,7 @@ func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 		return b
 	}
 	b.MaxImages = command.MaxImages()
-	if s.c.Engine.SGLang.Priorities {
+	if s.config.Engine.SGLang.Priorities {
 		b.DefaultPriority = command.DefaultPriority()
 	}
 	return b
@@ -49,7 +49,7 @@ func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 
 // commandFor returns the user's command for a pool with a job, or nil if its engine has none.
 func (s serverKeySync) commandFor(job metrics.Pool) *servercmd.Command {
-	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.c.Engine.Backend {
+	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
 		return nil
 	}
 	if job == metrics.PrefillPool {

@@ -13,7 +13,7 @@ func (c *Config) findings() (found metrics.Findings) {
 	pools := c.pools()
 	for _, p := range pools {
 		found.Join(c.derivations[p.engineKey()].notes.Findings...)
-		if b := p.deployment().Memory; c.earlier.keepsDerived(c.reading) && b != nil && b.Blocks != p.Engine.NumGPUBlocks {
+		if b := p.deployment().Memory; c.earlier.keepsDerived(c.keyTracker) && b != nil && b.Blocks != p.Engine.NumGPUBlocks {
 			found.Add("kept_blocks", "The run keeps the %d KV blocks of an older run.json, although %d fit with the changed settings: start from your configuration, or set engine.num_gpu_blocks=%[2]d.",
 				p.Engine.NumGPUBlocks, b.Blocks)
 		}
@@ -38,7 +38,7 @@ func (c *Config) findings() (found metrics.Findings) {
 // keptPrice warns if an argument has replaced the GPU of a file, but not the price that the file gives for it.
 func keptPrice(c *Config) (found metrics.Findings) {
 	price := c.Cluster.USDPerGPUHour
-	if c.pricedGPU == "" || price == nil || slices.Contains(c.reading.Overrides(), tunable.Price) {
+	if c.pricedGPU == "" || price == nil || slices.Contains(c.keyTracker.Overrides(), tunable.Price) {
 		return nil
 	}
 	was, errWas := c.loader.GPU(c.pricedGPU)

@@ -15,7 +15,7 @@ var sizingKey = regexp.MustCompile(`^cluster\.(buckets|\w+\.num_instances|.*scal
 
 // configured returns the keys that the configuration file sets and no argument overrides, each with its value.
 func (r *fleetReader) configured() map[string]string {
-	b := &Base{r.c}
+	b := &Base{r.config}
 	_, inFile := b.Given()
 	values := map[string]string{}
 	for _, key := range slices.DeleteFunc(inFile, r.overridden) {
@@ -35,17 +35,17 @@ func (r *fleetReader) noteConfigured(configured map[string]string) {
 	leftOpen := func(s *manifest.Site) bool {
 		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
 	}
-	statesSize := r.c.serverText.deployment != nil && !slices.ContainsFunc(r.c.serverText.deployment.Sites, leftOpen)
+	statesSize := r.config.serverText.deployment != nil && !slices.ContainsFunc(r.config.serverText.deployment.Sites, leftOpen)
 	var kept, replaced []string
 	for _, key := range slices.Sorted(maps.Keys(configured)) {
 		switch {
 		case slices.Contains(r.record.Keys, key):
 			isSame := func(l keys.Leaf) bool { return l.Path+"="+strings.Trim(string(l.Value), `"`) == configured[key] }
-			if key != "latency.model_name" && !slices.ContainsFunc(r.c.reading.Leaves(), isSame) { // a model has several names
+			if key != "latency.model_name" && !slices.ContainsFunc(r.config.keyTracker.Leaves(), isSame) { // a model has several names
 				replaced = append(replaced, configured[key])
 			}
 		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
-		case statesSize && sizingKey.MatchString(key), r.c.servers().changedBy(key, nil):
+		case statesSize && sizingKey.MatchString(key), r.config.servers().changedBy(key, nil):
 			kept = append(kept, configured[key])
 		}
 	}

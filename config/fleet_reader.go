@@ -31,10 +31,10 @@ const (
 
 // fleetReader turns the servers of a script or a deployment into keys.
 type fleetReader struct {
-	c     *Config
-	flag  string
-	fleet *fleetcmd.Fleet
-	// final is c with the later arguments applied. The meaning of some flags depends on the engine, GPU
+	config *Config
+	flag   string
+	fleet  *fleetcmd.Fleet
+	// final is config with the later arguments applied. The meaning of some flags depends on the engine, GPU
 	// and model that the run ends up with.
 	final *Config
 	// where returns the file and line of a word, or "".
@@ -49,15 +49,15 @@ type fleetReader struct {
 
 func (s serverKeySync) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
 	s.undo()
-	final := new(keys.Copy(*s.c))
-	final.reading = s.c.reading.Fork(final)
+	final := new(keys.Copy(*s.config))
+	final.keyTracker = s.config.keyTracker.Fork(final)
 	first := fleet.Pools[0].Command()
 	final.Engine.Backend = first.Engine()
-	model, _ := s.c.modelOf(first)
+	model, _ := s.config.modelOf(first)
 	final.Latency.ModelName = cmp.Or(model, final.Latency.ModelName)
 	final.applyArguments(given)
 	return &fleetReader{
-		c: s.c, flag: flag, fleet: fleet, final: final,
+		config: s.config, flag: flag, fleet: fleet, final: final,
 		where: func(script.Word) string { return "" }, settings: make([][]servercmd.Setting, len(fleet.Pools)),
 	}
 }
@@ -80,7 +80,7 @@ func poolKey(role, common string) string {
 
 // overridden reports whether an argument sets a key, or one below it.
 func (r *fleetReader) overridden(key string) bool {
-	return slices.ContainsFunc(r.final.reading.Overrides(), func(other string) bool { return keys.Within(other, key) })
+	return slices.ContainsFunc(r.final.keyTracker.Overrides(), func(other string) bool { return keys.Within(other, key) })
 }
 
 // miss records the gaps of a pool that no argument fills.
@@ -97,7 +97,7 @@ func (r *fleetReader) note(key, format string, args ...any) {
 	if r.record.Notes == nil {
 		r.record.Notes = map[string][]string{}
 	}
-	if text := r.c.serverText.wordNote(format, args...); !slices.Contains(r.record.Notes[key], text) {
+	if text := r.config.serverText.wordNote(format, args...); !slices.Contains(r.record.Notes[key], text) {
 		r.record.Notes[key] = append(r.record.Notes[key], text)
 	}
 }
@@ -138,12 +138,12 @@ func (r *fleetReader) apply() error {
 	r.record.Unmodelled = sortedSet(r.record.Unmodelled)
 	r.record.Tuning = sortedSet(r.record.Tuning)
 	r.record.OfImages = sortedSet(r.record.OfImages)
-	r.c.serverText.name = r.flag
-	r.c.serverText.origin = keys.Server
-	r.c.serverText.Engine = r.fleet.Pools[0].Command().Engine()
-	r.c.serverText.Version = r.fleet.Pools[0].Command().Version
-	r.c.serverText.command = &r.record
-	r.c.serverText.fleet = r.fleet
+	r.config.serverText.name = r.flag
+	r.config.serverText.origin = keys.Server
+	r.config.serverText.Engine = r.fleet.Pools[0].Command().Engine()
+	r.config.serverText.Version = r.fleet.Pools[0].Command().Version
+	r.config.serverText.command = &r.record
+	r.config.serverText.fleet = r.fleet
 	r.noteConfigured(configured)
 	return nil
 }
@@ -161,10 +161,10 @@ func (r *fleetReader) readPool(i int) error {
 	command := p.Command()
 	name := r.final.Latency.ModelName
 	if !r.overridden("latency.model_name") {
-		own, _ := r.c.modelOf(command)
+		own, _ := r.config.modelOf(command)
 		name = cmp.Or(own, name)
 	}
-	model, _ := r.c.loader.Model(name) // Resolve reports an unknown one
+	model, _ := r.config.loader.Model(name) // Resolve reports an unknown one
 	t, err := p.Translate(model)
 	if err != nil {
 		return r.located(command.Start(), err)
@@ -219,7 +219,7 @@ func (r *fleetReader) readDefaults(i int, defaults []servercmd.Setting) {
 
 // isOpen reports whether neither the user nor the servers of a pool set a key.
 func (r *fleetReader) isOpen(i int, key string) bool {
-	return !r.final.reading.Mentions(key) && !slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key })
+	return !r.final.keyTracker.Mentions(key) && !slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key })
 }
 
 // linksNodes reports whether the run takes a tensor-parallel group on several nodes for one on a single node.
@@ -228,7 +228,7 @@ func (r *fleetReader) linksNodes(command *servercmd.Command) bool {
 	if !command.SplitsRanks() {
 		return false
 	}
-	gpu, err := r.c.loader.GPU(r.final.Latency.GPU)
+	gpu, err := r.config.loader.GPU(r.final.Latency.GPU)
 	return err == nil && command.GPUs() <= gpu.Domain && gpu.Domain <= 8
 }
 
@@ -240,7 +240,7 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 	}
 	switch dtype := command.Value("dtype"); dtype {
 	case "bfloat16":
-		if gpu, err := r.c.loader.GPU(r.final.Latency.GPU); err == nil && support.OnlyFloat16(&gpu) {
+		if gpu, err := r.config.loader.GPU(r.final.Latency.GPU); err == nil && support.OnlyFloat16(&gpu) {
 			r.note("", "vLLM does not start with --dtype bfloat16 on %s, which lacks that format, so the run assumes --dtype auto: leave the flag out.", gpu.Name)
 		}
 	case "half", "float16":
@@ -267,11 +267,11 @@ func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.
 func (r *fleetReader) shareStore(t *servercmd.Translation, command *servercmd.Command) {
 	const key = servercmd.StoreKey + ".shared_by"
 	at := slices.IndexFunc(t.Settings, func(s servercmd.Setting) bool { return s.Key == servercmd.StoreKey })
-	if !t.StorePerNode || r.final.reading.Mentions(key) {
+	if !t.StorePerNode || r.final.keyTracker.Mentions(key) {
 		return
 	}
 	node := deploy.NodeGPUs(nil)
-	if gpu, err := r.c.loader.GPU(r.final.Latency.GPU); err == nil { // Resolve reports an unknown one
+	if gpu, err := r.config.loader.GPU(r.final.Latency.GPU); err == nil { // Resolve reports an unknown one
 		node = deploy.NodeGPUs(&gpu)
 	}
 	instances := max(1, node*t.Replicas/command.GPUs())
@@ -283,7 +283,7 @@ func (r *fleetReader) shareStore(t *servercmd.Translation, command *servercmd.Co
 func (r *fleetReader) assumeDisk(t *servercmd.Translation) {
 	const key = servercmd.StoreKey + ".gbps"
 	const gbps = "6.5" // sequential reads of a PCIe 4.0 data-centre SSD, as Samsung announced them for its PM9A3 in 2020
-	if !t.StoreOnDisk || r.final.reading.Mentions(key) {
+	if !t.StoreOnDisk || r.final.keyTracker.Mentions(key) {
 		return
 	}
 	at := slices.IndexFunc(t.Settings, func(s servercmd.Setting) bool { return s.Key == servercmd.StoreKey })
@@ -317,7 +317,7 @@ func (r *fleetReader) readCount(i, engines int) {
 // starts so many engines.
 func (r *fleetReader) readRouter(i, engines int) {
 	p, router := &r.fleet.Pools[i], r.fleet.Router
-	byProgram := r.c.program != nil && r.c.program.Plays(policy.Router)
+	byProgram := r.config.program != nil && r.config.program.Plays(policy.Router)
 	switch {
 	case byProgram, r.replacesRouter(p.Role):
 	case router != nil:
@@ -335,7 +335,7 @@ func (r *fleetReader) readRouter(i, engines int) {
 		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {
 			r.note("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.", router.Name(), flag)
 		}
-	case r.final.reading.Mentions(servercmd.RouterKey):
+	case r.final.keyTracker.Mentions(servercmd.RouterKey):
 	case p.Command().BalancesRanks() && r.final.Engine.Backend == "vllm":
 		for _, s := range p.Command().Balancer(engines) {
 			r.add(i, script.Word{}, s)
@@ -389,7 +389,7 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 			return
 		}
 	}
-	r.c.reading.SetAs(keys.Server, strings.TrimSpace(r.flag+" "+s.Flag), key+"="+s.Value)
+	r.config.keyTracker.SetAs(keys.Server, strings.TrimSpace(r.flag+" "+s.Flag), key+"="+s.Value)
 	r.record.Keys = append(r.record.Keys, key)
 }
 

@@ -54,14 +54,14 @@ func (c *Config) sizeOtherEngine(err error, s *Sources) error {
 
 // sizeGaps applies [Config.withSize] if the GPU or the model is among the settings that cannot be read.
 func (r *fleetReader) sizeGaps(err error) error {
-	model, _ := r.c.loader.Model(r.final.Latency.ModelName)
+	model, _ := r.config.loader.Model(r.final.Latency.ModelName)
 	t, unreadable := r.fleet.Pools[0].Translate(model)
 	if unreadable != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
 		return err
 	}
 	for _, s := range t.Settings {
 		if s.Key != tunable.Model && !r.overridden(s.Key) {
-			r.final.reading.SetAs(keys.Server, r.flag, s.Key+"="+s.Value)
+			r.final.keyTracker.SetAs(keys.Server, r.flag, s.Key+"="+s.Value)
 		}
 	}
 	return r.final.withSize(err)

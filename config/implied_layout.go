@@ -29,7 +29,7 @@ func (c *Config) implyLayout() error {
 			return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: count, Offers: offers})
 		}
 	}
-	c.reading.SetBy("--gpu", fmt.Sprint(tunable.TensorParallel, "=", widest))
+	c.keyTracker.SetBy("--gpu", fmt.Sprint(tunable.TensorParallel, "=", widest))
 	return nil
 }
 
@@ -55,7 +55,7 @@ func (c *Config) trySizes(key string, sizes []int) (starting, refused []int) {
 		Excused: []deploy.Kind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
 		Resolve: func(size int) (*deploy.Deployment, error) {
 			probe := (&Base{c}).copy().c
-			probe.reading.SetBy("--gpu", fmt.Sprint(key, "=", size))
+			probe.keyTracker.SetBy("--gpu", fmt.Sprint(key, "=", size))
 			if err := probe.Resolve(); err != nil {
 				return nil, err
 			}

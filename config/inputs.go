@@ -112,12 +112,12 @@ func (c *Config) addedModel(f file) []rundir.Input {
 
 // checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
 func (c *Config) checkInputs() error {
-	if c.earlier.repeatedTrace(c.reading) == nil {
+	if c.earlier.repeatedTrace(c.keyTracker) == nil {
 		return nil
 	}
 	now := c.inputs()
 	namedAnew := func(in rundir.Input) bool {
-		return slices.ContainsFunc(c.reading.Overrides(), func(key string) bool {
+		return slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
 			return keys.Within(in.Key, key) || strings.HasSuffix(in.Key, "."+key)
 		})
 	}

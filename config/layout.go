@@ -46,7 +46,7 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 		return
 	}
 	now := d.Memory // the start-up check reports a lack of memory
-	overridden := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
+	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
 	if e.Layout.States > 0 && e.NumGPUBlocks <= now.Blocks { // SGLang's pages never included the states
 		return
 	}

@@ -77,28 +77,28 @@ func read(s Sources) (*Config, error) {
 	if err := c.describePolicy(s.Policy); err != nil {
 		return nil, err
 	}
-	c.reading = newReading(&c)
-	c.reading.Flags = s.Flags
+	c.keyTracker = newReading(&c)
+	c.keyTracker.Flags = s.Flags
 	if s.File != "" {
 		if err := c.load(&s); err != nil {
 			return nil, err
 		}
 	}
 	c.anchor(func(key string) string {
-		o, _ := c.reading.Origin(key)
+		o, _ := c.keyTracker.Origin(key)
 		return o.Dir
 	})
 	if c.Cluster.USDPerGPUHour != nil {
 		c.pricedGPU = c.Latency.GPU
 	}
 	if len(s.Trace) > 0 {
-		c.reading.Give("--trace", "trace.path", s.Trace)
+		c.keyTracker.Give("--trace", "trace.path", s.Trace)
 	}
 	if s.Out != "" {
-		c.reading.Give("--out", "output.dir", s.Out)
+		c.keyTracker.Give("--out", "output.dir", s.Out)
 	}
 	if s.OnUnroutable != "" {
-		c.reading.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
+		c.keyTracker.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
 	if err := c.servers().apply(&s); err != nil {
 		return nil, c.sizeOtherEngine(err, &s)
@@ -106,7 +106,7 @@ func read(s Sources) (*Config, error) {
 	c.assignRoles()
 	c.applyArguments(&s)
 	c.applyDescriptions()
-	if s.LikeServer != nil && c.reading.Err() == nil {
+	if s.LikeServer != nil && c.keyTracker.Err() == nil {
 		if err := c.likeServer(s.LikeServer); err != nil {
 			return nil, fmt.Errorf("--like-server: %w", err)
 		}
@@ -119,19 +119,19 @@ func (c *Config) applyArguments(s *Sources) {
 	capped := c.Arrival.Capped()
 	for _, short := range s.Short {
 		if short.Varied {
-			c.reading.SetAs(keys.Varied, short.Flag, short.Set)
+			c.keyTracker.SetAs(keys.Varied, short.Flag, short.Set)
 		} else if !short.UnlessCapped || !capped {
-			c.reading.SetBy(short.Flag, short.Set)
+			c.keyTracker.SetBy(short.Flag, short.Set)
 		}
 	}
 	for _, argument := range s.Set {
-		c.reading.Set(argument)
+		c.keyTracker.Set(argument)
 	}
-	if o, set := c.reading.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Kind != keys.File && !c.wrote("arrival.mode") {
-		c.reading.SetBy(o.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
+	if o, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Kind != keys.File && !c.wrote("arrival.mode") {
+		c.keyTracker.SetBy(o.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
 	}
-	for _, key := range c.reading.Overrides() {
-		if o, _ := c.reading.Written(key); o.Kind != keys.Server {
+	for _, key := range c.keyTracker.Overrides() {
+		if o, _ := c.keyTracker.Written(key); o.Kind != keys.Server {
 			c.servers().yieldTo(key, c.serverText.origin == keys.File && key != countKey)
 		}
 	}
@@ -152,9 +152,9 @@ func (c *Config) load(s *Sources) error {
 		return c.readRun(s, text, d)
 	}
 	if err == nil {
-		c.reading.Document(d)
+		c.keyTracker.Document(d)
 	}
-	if refused := cmp.Or(err, c.reading.Err()); refused != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
+	if refused := cmp.Or(err, c.keyTracker.Err()); refused != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
 		return usererr.New("the pipe %s holds no valid configuration", s.File).Wrap(refused).
 			Remedy(pipeAdvice).
 			Remedy("If it is meant as a configuration, correct this: %s", refused.Error())

@@ -56,7 +56,7 @@ func (r *fleetReader) inferModel(command *servercmd.Command, t *servercmd.Transl
 	if doubt := command.MountDoubt(); doubt != "" && !r.overridden(tunable.Model) {
 		r.note(tunable.Model, "%s: %s.", doubt, correctModel)
 	}
-	name, flag := r.c.modelOf(command)
+	name, flag := r.config.modelOf(command)
 	if flag == "" || r.overridden(tunable.Model) {
 		return
 	}
@@ -68,7 +68,7 @@ func (r *fleetReader) inferModel(command *servercmd.Command, t *servercmd.Transl
 // inferWeights keeps the number format in the name of an unknown checkpoint, of which --model gives only the
 // architecture. model may be nil.
 func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model, t *servercmd.Translation) {
-	_, unknown := r.c.loader.Model(command.Model())
+	_, unknown := r.config.loader.Model(command.Model())
 	isStated := modelname.Quantized(r.final.Latency.ModelName) || r.final.wrote(tunable.Weights) ||
 		slices.ContainsFunc(t.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Weights })
 	if format := command.NamedWeights(model); unknown != nil && !isStated && format != "" {
@@ -126,7 +126,7 @@ func (c *Config) checkOwnedGPUs() error {
 
 func (c *Config) mentionsLayout() bool {
 	layout := []string{tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size", countKey, "cluster.buckets", "cluster.prefill", "cluster.scaling"}
-	return slices.ContainsFunc(layout, c.reading.Mentions)
+	return slices.ContainsFunc(layout, c.keyTracker.Mentions)
 }
 
 // askByFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the two.
@@ -138,10 +138,10 @@ func (c *Config) askByFlag(err error) error {
 		given = tunable.GPU
 	}
 	problems, _ := errors.AsType[keys.Problems](err)
-	o, _ := c.reading.Written(given)
+	o, _ := c.keyTracker.Written(given)
 	byFlag := o.Kind == keys.Flag || o.Kind == keys.Server || o.Kind == keys.Described || o.Kind == keys.Varied
 	for _, p := range problems {
-		if p.Key == missing && !c.reading.Mentions(missing) && byFlag {
+		if p.Key == missing && !c.keyTracker.Mentions(missing) && byFlag {
 			p.At = "--" + tunable.Of(missing).Flag
 			p.Key = ""
 		}

@@ -108,8 +108,8 @@ func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode
 			s.NumInstances = new(1)
 		}
 		cluster.CheckInstances(p, own+".num_instances", *s.NumInstances)
-		if halves[1-i] == nil && c.reading != nil {
-			c.reading.Blame(other, own)
+		if halves[1-i] == nil && c.keyTracker != nil {
+			c.keyTracker.Blame(other, own)
 		}
 		if halves[1-i] == nil {
 			needs := usererr.Needs(own, usererr.This).Because("disaggregated serving takes both pools").

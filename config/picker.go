@@ -27,7 +27,7 @@ func (r *fleetReader) chooseBaselineProfile() {
 // keepPickerUnfiltered turns off the saturation filter in a run of llm_d whose version had none.
 func (c *Config) keepPickerUnfiltered() {
 	hasPicker := func(p *pool) bool { return p.Cluster.Router.Mode == "llm_d" }
-	if !c.reading.Wrote("cluster.router.queue_depth_threshold") && slices.ContainsFunc(c.pools(), hasPicker) {
+	if !c.keyTracker.Wrote("cluster.router.queue_depth_threshold") && slices.ContainsFunc(c.pools(), hasPicker) {
 		c.Cluster.Router.QueueDepthThreshold = 0
 		c.Cluster.Router.KVCacheUtilThreshold = 0
 	}

@@ -57,7 +57,7 @@ func (c *Config) Plan() *run.Plan {
 // describe adds the configuration to the plan's run.json.
 func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
 	plan.Info = rundir.Info{
-		Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading),
+		Tool: tool, KeptDerived: c.earlier.keepsDerived(c.keyTracker),
 		ServerCommand: c.servers().stored(), Inputs: c.inputs(),
 	}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })

@@ -45,7 +45,7 @@ func (c *Config) settlePlanner() {
 		return
 	}
 
-	for _, leaf := range c.reading.Leaves() {
+	for _, leaf := range c.keyTracker.Leaves() {
 		if strings.HasPrefix(leaf.Path, plannerPrefix) && (&Base{c}).Fixes(leaf.Path) {
 			obstacles = slices.DeleteFunc(obstacles, func(e *setting.Error) bool { return e.Field == leaf.Path })
 			pools[0].reset(leaf.Path) // in the pool's copy
@@ -124,7 +124,7 @@ func (c *Config) plannerWithConstantPredictor() string {
 func (c *Config) dropPlanner(reason string) {
 	plannerKeys := lists.Filter(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
 	for _, key := range plannerKeys {
-		c.reading.Forget(key)
+		c.keyTracker.Forget(key)
 		c.reset(key)
 	}
 	for _, l := range c.layers() {

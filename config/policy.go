@@ -53,7 +53,7 @@ func (c *Config) assignRoles() {
 		return
 	}
 	for _, role := range c.program.Roles {
-		c.reading.SetAs(keys.Code, policyFlag, roleKeys[role]+"="+routing.Program)
+		c.keyTracker.SetAs(keys.Code, policyFlag, roleKeys[role]+"="+routing.Program)
 	}
 }
 

@@ -93,11 +93,11 @@ func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
 	}
 	// The section exists even if it has no keys, as older runs stored it.
 	c.Policy = cmp.Or(parameter.Section(slices.Concat(known, skipped)), any(&struct{}{}))
-	c.reading.Document(d)
+	c.keyTracker.Document(d)
 	c.Policy = parameter.Fill(parameter.Section(known), c.Policy)
 	for _, p := range skipped {
 		if parameter.Find(known, p.Name) == nil {
-			c.reading.Forget("policy." + p.Name)
+			c.keyTracker.Forget("policy." + p.Name)
 		}
 	}
 }

@@ -81,8 +81,8 @@ func (c *Config) applyLayer(l layer) {
 	c.Cluster.Scaling = *cmp.Or((*Scaling)(l.Scaling), &c.Cluster.Scaling)
 	c.Cluster.USDPerGPUHour = cmp.Or(l.USDPerGPUHour, c.Cluster.USDPerGPUHour)
 	for _, s := range sections {
-		if c.reading != nil && *l.Overrides != (cluster.Overrides{}) {
-			c.reading = c.reading.Over(l.key+"."+s[0], s[1])
+		if c.keyTracker != nil && *l.Overrides != (cluster.Overrides{}) {
+			c.keyTracker = c.keyTracker.Over(l.key+"."+s[0], s[1])
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (c *Config) inherit() {
 
 func inherit[T any](c *Config, key, commonKey string, own, common *T) {
 	if own != nil {
-		c.reading.Inherit(key, commonKey, own, common, c.earlier != nil && c.earlier.opaque)
+		c.keyTracker.Inherit(key, commonKey, own, common, c.earlier != nil && c.earlier.opaque)
 	}
 }
 
@@ -134,7 +134,7 @@ func (p *pool) prefix() string {
 // sections, they may be incomplete.
 func (c *Config) resolveEngines() error {
 	var errs []error
-	pools, repeated := c.pools(), !changesEngine(c.reading) && c.described.report == nil
+	pools, repeated := c.pools(), !changesEngine(c.keyTracker) && c.described.report == nil
 	c.derivations = map[string]*derivation{}
 	resolve := func(in *Config, key string) error {
 		c.derivations[key] = &derivation{job: jobOf(pools, key)}
@@ -173,7 +173,7 @@ func (p *pool) rename(err error) error {
 func (p *pool) keyOf(common string) string {
 	for _, l := range slices.Backward(p.layers) {
 		for _, s := range sections {
-			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok && p.reading != nil && p.reading.Mentions(l.key+"."+s[0]+"."+rest) {
+			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok && p.keyTracker != nil && p.keyTracker.Mentions(l.key+"."+s[0]+"."+rest) {
 				return l.key + "." + s[0] + "." + rest
 			}
 		}

@@ -106,7 +106,7 @@ func (c *Config) checked(t trace.Trace) trace.Trace {
 
 // addsRouter reports whether an argument names a router for a deployment without one. That may be today's or a new one.
 func (c *Config) addsRouter() bool {
-	o, _ := c.reading.Written(tunable.Router)
+	o, _ := c.keyTracker.Written(tunable.Router)
 	isArgument := o.Kind == keys.Argument || o.Kind == keys.Flag
 	return isArgument && c.serverText.deployment != nil && c.serverText.deployment.Router == nil
 }

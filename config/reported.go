@@ -107,7 +107,7 @@ func hardwareOf(s *trace.Server) map[string]string {
 func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c := new(Defaults())
 	c.loader = r.user.loader
-	c.reading = newReading(c)
+	c.keyTracker = newReading(c)
 	if err := c.servers().newFleetReader(&r.given, r.Name, fleet).apply(); err != nil {
 		return nil, unreadableArguments(r.Name, err)
 	}
@@ -188,7 +188,7 @@ func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Conf
 	if r.Engine == "" || !hasFlags {
 		d.text.fleet = nil
 	}
-	for _, l := range alone.reading.Leaves() {
+	for _, l := range alone.keyTracker.Leaves() {
 		if alone.ofServer(l.Path) || r.named[l.Path] != "" {
 			d.keys[l.Path] = l.Value
 		}
@@ -278,7 +278,7 @@ func (d *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, h
 func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
 	next := b.copy()
 	err := next.c.applyReport(report, true)
-	return next, cmp.Or(err, next.c.reading.Err())
+	return next, cmp.Or(err, next.c.keyTracker.Err())
 }
 
 // Differences compares a report with the configuration, key by key. Another engine, model or topology is the only
@@ -322,7 +322,7 @@ func (p Point) Differences(report *serverinfo.Report) (found []serverinfo.Differ
 			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
 				key != tunable.Model && key != tunable.Drafts && !isUnread
 			countsReplicas := key == tunable.DataParallel && own.size > 1 // they were compared above
-			if isComparable && !countsReplicas && described.reading.States(key) && own.value(key) != described.value(key) {
+			if isComparable && !countsReplicas && described.keyTracker.States(key) && own.value(key) != described.value(key) {
 				found = append(found, differs(key)...)
 			}
 		}

@@ -24,7 +24,7 @@ func (c *Config) withRetry(err error) error {
 		}
 
 		unreported := *c // its reading does not get the problems of this attempt
-		unreported.reading = new(*c.reading)
+		unreported.keyTracker = new(*c.keyTracker)
 
 		plainRefusal := *refusal
 		if lacksMemory(refusal) {
@@ -55,9 +55,9 @@ func (c *Config) withRetry(err error) error {
 // reword replaces the message of a problem that has been reported.
 func (c *Config) reword(refusal setting.Error, message *usererr.Error) *usererr.Error {
 	refusal.Wording = message
-	reworded := c.reading.Locate(&refusal)
+	reworded := c.keyTracker.Locate(&refusal)
 
-	problems, _ := errors.AsType[keys.Problems](c.reading.Err())
+	problems, _ := errors.AsType[keys.Problems](c.keyTracker.Err())
 	for _, problem := range problems {
 		if errors.Is(problem, refusal.Cause) {
 			*problem = *reworded
@@ -96,7 +96,7 @@ func (c *Config) newProblem(err error) error {
 		return err
 	}
 
-	reported, _ := errors.AsType[keys.Problems](c.reading.Err())
+	reported, _ := errors.AsType[keys.Problems](c.keyTracker.Err())
 	for _, problem := range problems {
 		isSame := func(earlier *keys.Problem) bool {
 			return earlier.Key == problem.Key && !deploy.DependsOnLayout(earlier)

@@ -24,7 +24,7 @@ func (c *Config) With(set ...string) (*Config, error) {
 	changed := new(keys.Copy(*c))
 	changed.unresolve()
 	for _, argument := range set {
-		changed.reading.Set(argument)
+		changed.keyTracker.Set(argument)
 	}
 	changed.built = changed.built && len(set) == 0
 	if err := changed.resolveRead(); err != nil {
@@ -36,35 +36,35 @@ func (c *Config) With(set ...string) (*Config, error) {
 // resolveRead resolves the configuration, and reports its problems with those of reading it.
 func (c *Config) resolveRead() error {
 	if err := c.implyLayout(); err != nil {
-		return cmp.Or(c.reading.Err(), err)
+		return cmp.Or(c.keyTracker.Err(), err)
 	}
 	err := c.Resolve()
 	if err == nil {
 		err = c.checkOwnedGPUs()
 	}
-	c.reading.Check(c.withRetry(err))
-	return c.askByFlag(c.reading.Err())
+	c.keyTracker.Check(c.withRetry(err))
+	return c.askByFlag(c.keyTracker.Err())
 }
 
 // unresolve takes the configuration back to what the user wrote. A field that code has changed
 // since the last Resolve counts as written from now on, and the derived values are reset.
 func (c *Config) unresolve() {
 	switch {
-	case c.reading == nil:
-		c.reading = newReading(c)
+	case c.keyTracker == nil:
+		c.keyTracker = newReading(c)
 		c.resolved = new(Defaults())
 		c.built = true
-	case !c.reading.Reads(c): // a copy by assignment shares its pools with the original
+	case !c.keyTracker.Reads(c): // a copy by assignment shares its pools with the original
 		*c = keys.Copy(*c)
 	}
-	c.reading = c.reading.Fork(c)
+	c.keyTracker = c.keyTracker.Fork(c)
 	if c.resolved == nil {
 		return
 	}
 	var assigned []string
 	for _, key := range keys.Diff(c.resolved, c) {
 		if !c.looksUnset(key) {
-			c.reading.Mark(key, keys.Origin{})
+			c.keyTracker.Mark(key, keys.Origin{})
 			assigned = append(assigned, key)
 		}
 	}
@@ -106,10 +106,10 @@ func (c *Config) reset(key string) {
 
 // unset takes a key back, and with it the optional sections that only it has opened.
 func (c *Config) unset(key string) {
-	c.reading.Forget(key)
+	c.keyTracker.Forget(key)
 	c.reset(key)
 	for end := strings.LastIndexByte(key, '.'); end > 0; end = strings.LastIndexByte(key[:end], '.') {
-		if v, _ := keys.Lookup(c, key[:end]); v.Kind() == reflect.Pointer && !c.reading.Mentions(key[:end]) {
+		if v, _ := keys.Lookup(c, key[:end]); v.Kind() == reflect.Pointer && !c.keyTracker.Mentions(key[:end]) {
 			v.SetZero()
 		}
 	}
@@ -137,11 +137,11 @@ func (c *Config) remember(written *Config) {
 func (c *Config) unmentioned() (paths []string) {
 	for _, l := range c.layers() {
 		for _, s := range sections {
-			paths = append(paths, c.reading.Unmentioned(l.key+"."+s[0])...)
+			paths = append(paths, c.keyTracker.Unmentioned(l.key+"."+s[0])...)
 		}
 	}
 	return paths
 }
 
 // wrote reports whether the user set a key.
-func (c *Config) wrote(path string) bool { return c.reading != nil && c.reading.Wrote(path) }
+func (c *Config) wrote(path string) bool { return c.keyTracker != nil && c.keyTracker.Wrote(path) }
